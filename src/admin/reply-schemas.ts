@@ -80,6 +80,12 @@ const verification = z.object({
   missedErasures: count.optional(),
   missingCheckpoints: z.array(count).optional().describe('The partitions that have no checkpoint'),
   viewDefects,
+  log: z
+    .array(z.object({ partition: count, from: count, index: count, equal: z.boolean() }))
+    .optional()
+    .describe(
+      'For the history: whether a replay of the log reproduces the records of each replica',
+    ),
 });
 
 const job = z
@@ -207,7 +213,6 @@ const started = z.object({ jobId: text });
 const notStarted = z.object({ name: text, error: z.object({ code: text, message: text }) });
 const startedJobs = started.extend({
   with: z.array(z.union([started.extend({ name: text }), notStarted])).optional(),
-  hint: text.optional(),
 });
 const paused = z.object({ name: text, changed: z.boolean() });
 

@@ -6,6 +6,7 @@ import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import type { AllPartitionsEntrySource, LogReader, PartitionImage } from './event-source.js';
 import { LocalEntrySource } from './local-entry-source.js';
+import type { LogCheck, LogChecker } from './log-check.js';
 import { PartitionFollower } from './remote/partition-follower.js';
 import { pollWaitMs, reportSilenceMsMax } from './remote/protocol.js';
 import { RemoteEntrySource } from './remote/remote-entry-source.js';
@@ -26,7 +27,7 @@ import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
  * partition without a replica costs a node nothing unless it serves a reader or is the sole writer.
  */
 @Injectable()
-export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDestroy {
+export class ClusterEntrySource implements AllPartitionsEntrySource, LogChecker, OnModuleDestroy {
   private readonly remote: RemoteEntrySource;
   private readonly follower: PartitionFollower;
   private readonly listeners = new Set<(partition: PartitionId) => void>();
@@ -171,6 +172,14 @@ export class ClusterEntrySource implements AllPartitionsEntrySource, OnModuleDes
       partition,
       () => this.local.atOldestSnapshot(partition, scope),
       () => this.remote.image({ type: 'atOldestSnapshot', partition, ...(scope && { scope }) }),
+    );
+  }
+
+  checkLog(partition: PartitionId, turn: () => Promise<void>): Promise<LogCheck | null> {
+    return this.fromHistory(
+      partition,
+      () => this.local.checkLog(partition, turn),
+      async () => null,
     );
   }
 

@@ -1,6 +1,7 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
 import { EntryRing, type EntryRingLimits } from './entry-ring.js';
 import { HorizonTracker } from './horizon-tracker.js';
+import { checkLog, type LogCheck, type LogChecker } from './log-check.js';
 import { ReaderPositions } from './reader-positions.js';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
@@ -41,7 +42,7 @@ const SNAPSHOT_READER: LogReader = { readerType: 'rebuild' };
  * reader that needs evicted entries gets them by replaying the log.
  */
 @Injectable()
-export class LocalEntrySource implements AppliedLogEntrySource {
+export class LocalEntrySource implements AppliedLogEntrySource, LogChecker {
   /** The number of replays that each type of reader has started. */
   readonly replays = new Map<LogReaderType, number>(LOG_READER_TYPES.map((type) => [type, 0]));
   private readonly positions: ReaderPositions;
@@ -257,6 +258,11 @@ export class LocalEntrySource implements AppliedLogEntrySource {
       if (error instanceof PositionCompacted) return this.atSnapshot(partition, scope);
       throw error;
     }
+  }
+
+  checkLog(partition: PartitionId, turn: () => Promise<void>): Promise<LogCheck | null> {
+    this.countReplay();
+    return checkLog(this.ports, partition, turn);
   }
 
   onAdvance(listener: (partition: PartitionId) => void): () => void {

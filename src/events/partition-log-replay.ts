@@ -6,7 +6,8 @@ import { PositionCompacted } from './event-source.js';
 import type { LogReplayStateMachine, LogReplayDependencies, RecordScope } from './replay-ports.js';
 
 const READ_BYTES = 256 * 1024;
-const SLICE_MS = 4;
+/** A command needs several turns of the event loop, and waits for one slice of a replay in each. */
+const SLICE_MS = 1;
 
 /** The records of a partition at one log index. */
 export interface ReplayedPartitionRecords {
@@ -62,16 +63,8 @@ export class PartitionLogReplay {
   ): Promise<PartitionLogReplay> {
     const replay = new PartitionLogReplay(ports, partition);
     const snapshot = index === 0 ? null : await ports.snapshots.newest(partition, index);
-    try {
-      await replayLog(replay.machine, {
-        snapshot: snapshot && { meta: snapshot.meta, chunks: snapshot.open() },
-        read: () => replay.readEntries(),
-        through: index,
-        afterEntry: () => replay.yieldIfDue(),
-      });
-    } catch (error) {
-      throw error instanceof ReplayGap ? new PositionCompacted(partition, index) : error;
-    }
+    if (snapshot) await replay.machine.restore(snapshot.meta, snapshot.open());
+    await replay.advanceTo(index);
     if (snapshot?.meta.index === index) {
       replay.last = { term: snapshot.meta.term, time: replay.machine.logTime?.() ?? asLogTime(0) };
     }
@@ -94,6 +87,23 @@ export class PartitionLogReplay {
 
   get index(): LogIndex {
     return this.machine.appliedIndex();
+  }
+
+  digest(): string {
+    return this.machine.digest();
+  }
+
+  /** Applies the entries up to exactly `index`, without returning them. Throws `PositionCompacted`. */
+  async advanceTo(index: LogIndex): Promise<void> {
+    try {
+      await replayLog(this.machine, {
+        read: () => this.readEntries(),
+        through: index,
+        afterEntry: () => this.yieldIfDue(),
+      });
+    } catch (error) {
+      throw error instanceof ReplayGap ? new PositionCompacted(this.partition, index) : error;
+    }
   }
 
   /**

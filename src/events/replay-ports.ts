@@ -45,6 +45,8 @@ export interface LogReplayStateMachine extends Pick<
   records(kind?: KindChoice, namespace?: string | null): Iterable<StoredRecord>;
   /** Returns the timestamp of the last applied entry that has one. */
   logTime?(): LogTime;
+  /** Returns a hash of all records. */
+  digest(): string;
 }
 
 /** Creates a replay state machine that passes every applied entry to `onApplied`. */
@@ -67,6 +69,8 @@ export interface LogReplayDependencies {
   readonly log: CommittedLog;
   readonly snapshots: StoredSnapshotFinder;
   readonly machine: ReplayMachineFactory;
+  /** Returns the state machine of this node's replica of the partition, or null if there is none. */
+  replica(partition: PartitionId): Pick<LogReplayStateMachine, 'appliedIndex' | 'digest'> | null;
   /** Returns the retention horizon that this node's replica of the partition has applied. */
   horizon?(partition: PartitionId): RetentionHorizon;
   /**

@@ -5,7 +5,7 @@ import { AdminRouter } from '../admin-router.js';
 import { ProjectionOperations } from './projection.operations.js';
 
 /** Returns a function that sends a request to n1. A job's id is the name of the node that runs it. */
-function setUp(nearerNode: string | null, failure?: MetadError, entries = 0) {
+function setUp(nearerNode: string | null, failure?: MetadError, sources = {}) {
   let now = 0;
   const start = async (name: string) => {
     if (name === 'busy') throw new MetadError('RULE_VIOLATED', 'a job is already running');
@@ -13,12 +13,14 @@ function setUp(nearerNode: string | null, failure?: MetadError, entries = 0) {
     return { jobId: 'n1' };
   };
   const jobs = {
-    rebuild: start,
+    rebuild: (name, { source }) => {
+      sources[name] = source;
+      return start(name);
+    },
     activate: start,
     rollback: start,
     verify: start,
     startTogether: (work) => work({}),
-    countRetainedEntries: () => entries,
   };
   const ask = async (node: string) => (failure ? Promise.reject(failure) : { jobId: node });
   const projections = {
@@ -96,9 +98,12 @@ it.each([
   });
 });
 
-it('a long replay has a hint, unless it was chosen or is needed', async () => {
-  const send = setUp(null, undefined, 90_000);
-  expect(await send('n1')).toMatchObject({ hint: expect.stringMatching(/90,000.*--current/) });
-  for (const body of [{ source: 'log' }, { current: true }, { name: 'history' }])
-    expect(await send('n1', 'rebuild', body)).toEqual({ jobId: 'n1' });
+it.each([
+  [{}, { tenant: 'snapshot', history: 'log' }],
+  [{ source: 'log' }, { tenant: 'log', history: 'log' }],
+  [{ source: 'snapshot' }, { tenant: 'snapshot', history: 'snapshot' }],
+])('a rebuild with %j starts from %j', async (body, wanted) => {
+  const sources = {};
+  await setUp(null, undefined, sources)('n1', 'rebuild', { ...body, with: ['history'] });
+  expect(sources).toEqual(wanted);
 });

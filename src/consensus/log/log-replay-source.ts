@@ -59,12 +59,17 @@ export class LogReplaySource implements LogReplayDependencies {
       restore: (meta, chunks) => machine.restore(meta, chunks),
       appliedIndex: () => machine.appliedIndex(),
       logTime: () => machine.logTime(),
+      digest: () => machine.digest(),
       records: (kind, namespace) => machine.markedRecords(kind, namespace),
     };
   }
 
+  replica(partition: PartitionId): PartitionStateMachine | null {
+    return this.machines.has(partition) ? this.machines.user(partition) : null;
+  }
+
   horizon(partition: PartitionId): RetentionHorizon {
-    return this.machines.has(partition) ? this.machines.user(partition).horizon() : NO_HORIZON;
+    return this.replica(partition)?.horizon() ?? NO_HORIZON;
   }
 
   monotonic(): number {

@@ -337,14 +337,6 @@ export class ProjectionJobRunner {
     );
   }
 
-  /** Estimates the number of entries that a rebuild from the log replays. */
-  countRetainedEntries(): number {
-    const { source } = this.ports;
-    return this.ports
-      .partitions()
-      .reduce((sum, one) => sum + source.head(one) - source.horizon(one).index, 0);
-  }
-
   /** Returns what the verifications of each projection have found, and checks its views. */
   async verifications(): Promise<readonly VerificationStatus[]> {
     await this.views.refresh();

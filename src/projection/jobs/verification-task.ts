@@ -5,13 +5,21 @@ import {
   type ProjectionVersion,
   type VerificationReport,
 } from '@metad/projection';
+import type { LogCheck } from '../../events/log-check.js';
 import type { Job } from './job-store.js';
 import type { JobOutcome, JobTask } from './job-task.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 import type { ProjectionLookup } from './projection-lookup.js';
 import { verifyLiveProjectionTables } from './verify-live-version.js';
 
-/** Checks a projection's live tables. The job ends as `done` also if it finds a defect. */
+/** A verification of the history also has the result for each partition whose log it has replayed. */
+type Verification = VerificationReport & { readonly log?: readonly LogCheck[] };
+
+/**
+ * Checks a projection's live tables. The job ends as `done` also if it finds a defect. The tables of
+ * current records are rebuilt from a snapshot, so it falls to the job of the history to show that
+ * the log reproduces the records.
+ */
 export class VerificationTask implements JobTask {
   readonly rebuilder = null;
 
@@ -24,8 +32,18 @@ export class VerificationTask implements JobTask {
   ) {}
 
   async run(): Promise<JobOutcome> {
-    const verification = await this.verifyTables();
+    const tables = await this.verifyTables();
+    const verification = this.job.projection === 'history' ? await this.checkLog(tables) : tables;
     return { state: 'done', reason: describeDefect(verification), report: { verification } };
+  }
+
+  private async checkLog(tables: VerificationReport): Promise<Verification> {
+    const log: LogCheck[] = [];
+    for (const partition of this.ports.partitions()) {
+      const check = await this.ports.source.checkLog(partition, () => this.throttle.turn());
+      if (check) log.push(check);
+    }
+    return { ...tables, log, equal: tables.equal && log.every(({ equal }) => equal) };
   }
 
   private verifyTables(): Promise<VerificationReport> {
@@ -38,7 +56,10 @@ export class VerificationTask implements JobTask {
 }
 
 /** Returns the most serious defect, or null if the verification has passed. */
-function describeDefect(report: VerificationReport): string | null {
+function describeDefect(report: Verification): string | null {
+  const unreproduced = report.log?.find(({ equal }) => !equal);
+  if (unreproduced)
+    return `a replay of the log does not reproduce the records of partition ${unreproduced.partition}`;
   if (report.missedErasures) return 'the table holds erased rows';
   if (report.partitions.some(({ equal }) => !equal)) return 'rows differ';
   if (report.missingCheckpoints) return 'checkpoints are missing';

@@ -293,8 +293,10 @@ export class FakeWatchLog
           },
           restore: () => Promise.reject(new Error('there are no snapshots')),
           records: () => [],
+          digest: () => '',
         };
       },
+      replica: () => null,
       monotonic: () => 0,
     };
   }

@@ -196,7 +196,7 @@ inBrowser('a rebuild', () => {
     await page.getByLabel('Maximum rows per second').waitFor();
     await page.getByLabel('Maximum rows per second').focus();
     await keyboard.type('30');
-    await page.getByText(/rebuild resource --node n\d --current --throttle 30/).waitFor();
+    await page.getByText(/rebuild resource --node n\d --throttle 30/).waitFor();
     await keyboard.press('Enter');
     const job = page.getByRole('article', { name: /^Rebuild of resource on/ });
     const title = (await job.getAttribute('aria-label')) ?? '';

@@ -79,7 +79,7 @@ describe('metactl projection rebuild --all', () => {
     service.admin.set('projection.list', () => ({ items }));
     service.admin.set('projection.rebuild', (_node, body) => {
       requests.push(body);
-      return { jobId: body.name, hint: 'a hint', ...(body.with && reply()) };
+      return { jobId: body.name, ...(body.with && reply()) };
     });
     service.admin.set('job.show', (_node, { jobId }) => ({ projection: jobId, state: 'done' }));
     const { out, err } = await metactl('projection', 'rebuild', flag, '--node', 'n1');
@@ -96,7 +96,7 @@ describe('metactl projection rebuild --all', () => {
     expect(await rebuild('--all', () => ({ with: others }))).toEqual({
       requests: [{ name: 'a', with: ['b', 'c', 'history'] }, { name: 'history' }],
       jobs: ['a done', 'b failed', 'c done', 'history done'],
-      err: 'a hint\n',
+      err: '',
     });
   });
 

@@ -92,8 +92,6 @@ interface StartedJobs extends JobId {
     | readonly (Named &
         (JobId | { readonly error: { readonly code: string; readonly message: string } }))[]
     | undefined;
-  /** Advice for the operator, if the same rows can be rebuilt faster. */
-  readonly hint?: string | undefined;
 }
 
 interface TrimRequest {

@@ -63,6 +63,18 @@ interface VerificationReply {
   readonly missingCheckpoints?: readonly number[] | undefined;
   /** Says which views do not show the live tables. Absent if all do. */
   readonly viewDefects?: readonly string[] | undefined;
+  /**
+   * For the history: whether a replay of the log from index `from` has reproduced the records at
+   * `index`, in each partition of which the node has a replica.
+   */
+  readonly log?:
+    | readonly {
+        readonly partition: number;
+        readonly from: number;
+        readonly index: number;
+        readonly equal: boolean;
+      }[]
+    | undefined;
 }
 
 interface JobReportReply {

@@ -136,7 +136,7 @@ export const verifyProjection = withRetries(
 const REBUILD_FLAGS = {
   source: enumFlag(
     '<source>',
-    'where the rebuild starts: "log" replays the whole log (default), "snapshot" starts from a snapshot',
+    'where the replay starts; by default at the newest "snapshot", but the history replays the whole "log"',
     ['log', 'snapshot'],
   ),
   throttle: integerFlag('<n>', 'maximum number of changes per second', 1, 100_000_000),
@@ -145,9 +145,7 @@ const REBUILD_FLAGS = {
     'start one job (on --node) that rebuilds the projection on every node in turn',
   ),
   all: ALL_FLAG,
-  current: booleanFlag(
-    'rebuild only tables of current records, from the newest snapshot; without a name, all of them',
-  ),
+  current: booleanFlag('rebuild only tables of current records; without a name, all of them'),
   ...JOB_FLAGS,
 };
 
@@ -358,8 +356,7 @@ async function runJobOnNode(
   { verb, detach, request }: Omit<JobRequest, 'node'>,
 ): Promise<void> {
   const { printer } = session;
-  const { jobId, hint } = await session.admin(node, 'projection', verb, request);
-  if (typeof hint === 'string') printer.note(hint);
+  const { jobId } = await session.admin(node, 'projection', verb, request);
   const about = { node, projection: request.name };
   if (detach === true) {
     printer.record({ ...about, jobId });
@@ -398,6 +395,13 @@ const proofOf = (job: JobRow): string | null => {
 };
 const equality = (equal: boolean): string => (equal ? 'equal' : 'DIFFERS');
 
+function describeLogChecks(checks: readonly { partition: number; equal: boolean }[]): string {
+  const differing = checks.filter(({ equal }) => !equal).map(({ partition }) => partition);
+  if (differing.length > 0) return `DIFFERS in partitions ${differing.join(', ')}`;
+  if (checks.length === 0) return 'not compared';
+  return `equal in ${checks.length} ${checks.length === 1 ? 'partition' : 'partitions'}`;
+}
+
 function verdictOf(facts: JobRow): OutputTableRow {
   const { kind, state, reason } = facts;
   const switchedTo = kind === 'rollback' ? 'the earlier version' : 'the new version';
@@ -416,6 +420,7 @@ function verdictOf(facts: JobRow): OutputTableRow {
       version: verification.version,
       rows: verification.partitions.reduce((sum, { rows }) => sum + rows, 0),
       'state machine': equality(verification.equal),
+      ...(verification.log && { 'replay of the log': describeLogChecks(verification.log) }),
       ...(verification.differences.length > 0 && { differences: verification.differences }),
       ...(verification.missingCheckpoints && {
         'missing checkpoints': verification.missingCheckpoints,

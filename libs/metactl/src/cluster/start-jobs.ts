@@ -20,15 +20,12 @@ export async function* startJobs(
   names: readonly string[],
 ): AsyncGenerator<JobStart> {
   const remaining = new Set(names);
-  let hasPrintedHint = false;
   let groupSize = groupJobsMax;
   const start = async (name: string): Promise<JobStart[]> => {
     const others = [...remaining].slice(1, groupSize);
     const body = { name, ...request, ...(others.length > 0 && { with: others }) };
     try {
       const reply = (await session.admin(node, 'projection', verb, body)) as unknown as StartedJobs;
-      if (reply.hint !== undefined && !hasPrintedHint) session.printer.note(reply.hint);
-      hasPrintedHint ||= reply.hint !== undefined;
       // The jobs that the node had no time to start remain for the next group.
       const tried = (reply.with ?? []).filter(
         (one) => !('error' in one) || one.error.code !== 'OVERLOADED',

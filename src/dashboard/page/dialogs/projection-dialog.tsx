@@ -128,11 +128,8 @@ const rebuildBody = (form: FormData) => ({
 
 function rebuildFlags(name: string, form: FormData): string {
   const { source, throttle, activate } = rebuildBody(form);
-  const isCurrent = source === 'snapshot' && name !== 'history';
-  const flags = [
-    isCurrent ? '--current' : `--source ${source}`,
-    throttle && `--throttle ${throttle}`,
-  ];
+  const isDefault = source === (name === 'history' ? 'log' : 'snapshot');
+  const flags = [!isDefault && `--source ${source}`, throttle && `--throttle ${throttle}`];
   return ['', ...flags, !activate && '--no-activate']
     .filter((flag) => flag !== false && flag !== null)
     .join(' ');

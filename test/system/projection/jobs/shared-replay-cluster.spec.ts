@@ -229,7 +229,7 @@ describe.each([
   // This test comes first, because a node without a replica caches the entries of an earlier job
   // for some seconds, and then needs no replay at all.
   it('replay each partition once', async () => {
-    const replays = await run('rebuild --all');
+    const replays = await run('rebuild --all --source log');
     expect(replays).toBeLessThanOrEqual(PARTITIONS);
     expect(replays * requests.length).toBeGreaterThanOrEqual(PARTITIONS);
     // A snapshot is restored once for its records, and once for the entries after it.
@@ -237,8 +237,10 @@ describe.each([
       2 * PARTITIONS,
     );
     expect(await run('verify --current', except('history', names))).toBeLessThanOrEqual(PARTITIONS);
-    // The history is compared with a replay of its own.
-    expect(await run('verify --all')).toBeLessThanOrEqual(2 * PARTITIONS);
+    // The history is compared with a replay of its own, and another one must reproduce the records.
+    expect(await run('verify --all')).toBeLessThanOrEqual(3 * PARTITIONS);
+    // By default, only the history is replayed from the start of the log.
+    expect(await run('rebuild --all')).toBeLessThanOrEqual(3 * PARTITIONS);
   });
 
   it('resume the rebuilds of a killed node', async () => {

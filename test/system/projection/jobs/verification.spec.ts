@@ -73,6 +73,24 @@ describe('the history', () => {
     await node.proven();
   });
 
+  it('shows whether a replay of the log reproduces the records', async () => {
+    await begin({ held: 1_000 });
+    const { index } = node.log.append(one, assigned('acme', 'last', 'a'));
+    node.catchUp();
+    const log = [{ partition: 1, from: 0, index, equal: true }];
+    expect(await verify('history')).toMatchObject({
+      reason: null,
+      report: { verification: { log } },
+    });
+    node.replayed.forgotten.add(index);
+    expect(await verify('history')).toMatchObject(
+      failed('a replay of the log does not reproduce the records of partition 1', {
+        log: [{ equal: false }],
+        differences: [],
+      }),
+    );
+  });
+
   it('still fails when a trim has passed the changes that it lacks', async () => {
     await begin();
     await skipChanges(2);
