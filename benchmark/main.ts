@@ -32,11 +32,13 @@ import { manyPartitions } from './measures/partitions.js';
 import { placement } from './measures/placement.js';
 import { profile } from './measures/profile.js';
 import { projection } from './measures/projection.js';
-import { rebuild, rebuildAsLogGrows, rebuildBesideRelease } from './measures/rebuild.js';
+import { rebuild, rebuildAsLogGrows } from './measures/rebuild.js';
+import { rebuildBesideRelease } from './measures/rebuild-beside-release.js';
 import { rebuildUnderLoad } from './measures/rebuild-under-load.js';
 import { trimming } from './measures/retention/retention.js';
 import { backup } from './measures/lifecycle/backup.js';
 import { layoutChange } from './measures/lifecycle/layout-change.js';
+import { pauses } from './measures/lifecycle/pauses.js';
 import { restart } from './measures/lifecycle/restart.js';
 import { largeNamespace } from './measures/lifecycle/large-namespace.js';
 import { members } from './measures/lifecycle/members.js';
@@ -63,7 +65,7 @@ import { writePages } from './report/write-pages.js';
 const usage = `usage: npm run bench -- <what> [options]
   projection | failover | idle | growth
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
-  rebuild <release>       rebuild placement and verify --all in turn with a release; nothing is saved
+  rebuild release         rebuilds of 300,000 placements and their history, in turn with the last release
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
   rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
   read-model [part]       a read model's rebuild beside subscriptions and a watch, and waitFor (rates);
@@ -104,6 +106,7 @@ const usage = `usage: npm run bench -- <what> [options]
   backup                  throughput during a backup of a million records, and the restore time
   layout-change           the pause for gathering 100,000 and 1,000,000 changes, and 100,000 records
   large-namespace         snapshot, catch-up, rebuild and restart of 600,000 records in both layouts
+  pauses                  the longest pause of a node during each job on a million records
   rule-cost               CPU time of puts with a unique value or a new reference, in both layouts
   trimming                throughput with a retention policy, compared with none
   placement               memory and CPU per node: six nodes with three replicas against three nodes
@@ -166,9 +169,9 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     if (count) return nothing(rebuildUnderLoad(options, Number(count)).then(printFigures));
     if (load === 'age') return rebuildAsLogGrows(options);
     if (load === 'load') return rebuildUnderLoad(options, null);
-    return load
-      ? nothing(rebuildBesideRelease(options, load).then(printFigures))
-      : rebuild(options);
+    if (load === 'release') return rebuildBesideRelease(options);
+    if (load) throw new CannotStart('rebuild accepts age, load, load-N or release');
+    return rebuild(options);
   },
   'read-model': (options, part) =>
     part ? nothing(readModel(options, part).then(printFigures)) : readModel(options, part),
@@ -196,6 +199,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   backup,
   'layout-change': layoutChange,
   'large-namespace': largeNamespace,
+  pauses,
   'rule-cost': ruleCost,
   trimming,
   placement,

@@ -2,17 +2,19 @@ import assert from 'node:assert/strict';
 import type { MetadClient } from '@metad/client';
 import { fillInBatches, recordsPerBatch } from './filled-kinds.js';
 
-const diskKind = (fields: object) => ({
+export const DISK = {
   kind: 'disk',
   about: 'A disk',
   key: ['rack', 'slot'],
-  fields,
-});
-export const DISK = diskKind({ sizeGb: { type: 'integer' } });
-export const EXPANDED_DISK = diskKind({
-  sizeGb: { type: 'integer', from: 'self.sizeMb / 1024' },
-  sizeMb: { type: 'integer', from: 'self.sizeGb * 1024' },
-});
+  fields: { sizeGb: { type: 'integer' } },
+} as const;
+export const EXPANDED_DISK = {
+  ...DISK,
+  fields: {
+    sizeGb: { type: 'integer', from: 'self.sizeMb / 1024' },
+    sizeMb: { type: 'integer', from: 'self.sizeGb * 1024' },
+  },
+};
 
 /** Creates or changes disks in batches. A disk's size is its slot plus `extraGb`. */
 export const putDisks = (metad: MetadClient, records: number, extraGb = 0): Promise<void> =>

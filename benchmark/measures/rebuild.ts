@@ -1,11 +1,9 @@
 import type { PgDatabase } from '@metad/projection';
 import { median } from '../load/rounds.js';
-import { ensureFolder } from '../load/system-under-test.js';
 import { withDatabase } from '../projection/node-rebuild.js';
 import { PlacementCluster } from '../projection/placement-cluster.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
-import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
 
 /** Both of the full `ages`, in moves, are enough to fill the deduplication table. */
@@ -25,13 +23,12 @@ const QUICK = {
 };
 
 const CURRENT_JOBS = ['rebuild --current', 'verify --current'];
-const REPLAYING_STEPS = ['rebuild placement', 'verify --all'];
 const STEPS = [
   'rebuild --all',
   'rebuild history',
   'copy history',
   'rebuild placement',
-  'rebuild placement --current',
+  'rebuild placement --source log',
   'copy placement',
   'verify --all',
   ...CURRENT_JOBS,
@@ -51,46 +48,12 @@ export function rebuild(options: VersusOptions): Promise<FigureReport> {
       { name: 'writing the log', unit: 's', value: writing },
       ...times,
       ratioOf(times, 'rebuild --all', 'rebuild history'),
-      ratioOf(times, 'rebuild placement --current', 'copy placement'),
+      ratioOf(times, 'rebuild placement', 'copy placement'),
       ratioOf(times, 'rebuild history', 'copy history'),
     ];
     const note = `${size.placements} placements, ${size.moves} moves, three nodes; medians of ${rounds}`;
     return { what: 'rebuild', machine: describeMachine(), note, rows };
   });
-}
-
-/** Times the jobs that replay the log on two clusters in turn, one of this build and one of a release. */
-export async function rebuildBesideRelease(
-  options: VersusOptions,
-  release: string,
-): Promise<FigureReport> {
-  const size = options.quick ? QUICK : FULL;
-  const { rounds = size.rounds } = options;
-  const { baseline } = await buildsToCompare(release);
-  const withCluster = <T>(place: number, work: (cluster: PlacementCluster) => Promise<T>) => {
-    const directory = ensureFolder(options, `cluster-${place}`);
-    const build = place === 0 ? undefined : baseline;
-    return PlacementCluster.run({ ...options, directory, place, build }, async (cluster) => {
-      await cluster.place(size.placements);
-      await cluster.moveUntil(size.moves);
-      return work(cluster);
-    });
-  };
-  const compare = async (ours: PlacementCluster, theirs: PlacementCluster): Promise<Figure[]> => {
-    const rows: Figure[] = [];
-    for (const step of REPLAYING_STEPS) {
-      const time = async (cluster: PlacementCluster): Promise<number> =>
-        (await timeSteps(cluster, [step], 1))[0]?.value as number;
-      const ratios: number[] = [];
-      for (let round = 0; round < rounds; round += 1)
-        ratios.push((await time(theirs)) / (await time(ours)));
-      const value = Number(median(ratios).toFixed(2));
-      rows.push({ name: `${step}: time of ${release} / this build`, unit: 'ratio', value });
-    }
-    return rows;
-  };
-  const rows = await withCluster(0, (ours) => withCluster(1, (theirs) => compare(ours, theirs)));
-  return { what: 'rebuild', machine: describeMachine(), note: `medians of ${rounds} pairs`, rows };
 }
 
 /**

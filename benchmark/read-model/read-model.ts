@@ -77,7 +77,9 @@ async function compareRates(
     'subscription with tables and batches': () => timeSubscription(cluster, sampled, 1_000, true),
     'subscription without work': () => timeSubscription(cluster, events, 1, false),
     'projection rebuild': () =>
-      rateOf(events, () => cluster.metactl('projection', 'rebuild', 'placement')),
+      rateOf(events, () =>
+        cluster.metactl('projection', 'rebuild', 'placement', '--source', 'log'),
+      ),
     'bare watch': () => rateOf(events, () => watchFromStart(cluster, events)),
   };
   const rates = new Map(Object.keys(ways).map((name) => [name, [] as number[]]));

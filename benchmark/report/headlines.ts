@@ -32,9 +32,14 @@ export const README_TABLE: Summary = {
       `${peer('PostgreSQL')}: ${figure('PostgreSQL: moves')}`,
     ]),
     versusEtcd('Linearizable lookups per second, minimal clients', 'reads@256'),
+    readmeRow('placement-lists', ({ figure, peer }) => [
+      'Linearizable lists of 50 placements per second, 64 outstanding',
+      figure('64 outstanding: linearizable'),
+      `${peer('PostgreSQL')}: ${figure('64 outstanding: select')}`,
+    ]),
     readmeRow('rebuild', ({ figure, peer }) => [
       '`metactl projection rebuild placement`, 30,000 rows',
-      `${figure('rebuild placement')} s, or ${figure('rebuild placement --current')} s with \`--current\``,
+      `${figure('rebuild placement')} s, or ${figure('rebuild placement --source log')} s from the whole log`,
       `A copy in ${peer('PostgreSQL')}: ${figure('copy placement')} s`,
     ]),
     readmeRow('read-model', ({ figure }) => [
@@ -76,7 +81,7 @@ export const OVERVIEW: Summary = {
     row('rebuild', ({ figure }) => [
       'An administrator',
       '[Rebuilds](#rebuilding-and-verifying-tables) 30,000 placements',
-      `${figure('rebuild --current')} s with \`--current\`, or ${figure('rebuild --all')} s with \`--all\` and 60,000 moves`,
+      `${figure('rebuild placement')} s, or ${figure('rebuild --all')} s for all tables with the history of 60,000 moves`,
     ]),
   ],
 };

@@ -174,7 +174,7 @@ describe('the saved results', () => {
     const [[, readme]] = renderPages(root);
     const row = readme.split('\n').find((line) => line.includes('| `metactl projection rebuild'));
     expect(row).toContain(
-      `| ${seconds('rebuild placement')} s, or ${seconds('rebuild placement --current')} s with \`--current\` |`,
+      `| ${seconds('rebuild placement')} s, or ${seconds('rebuild placement --source log')} s from the whole log |`,
     );
     expect(row).toContain('| `rebuild`');
   });

@@ -493,6 +493,29 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'placement-lists',
+    group: 'reads',
+    title: 'The tenants of a cell',
+    method:
+      "Each query reads 50 of 100,000 of the README's placements, which lie in 1,000 cells of a gathered namespace. The nodes answer from memory. " +
+      'The `SELECT` is a prepared statement on the view, sent with `pg`. The figures are medians of five rounds, in which the three forms take turns.',
+    grid: {
+      subjects: [
+        ['64 outstanding', '64 outstanding'],
+        ['beside moves', 'The same beside 500 moves per second'],
+        ['one outstanding', 'One outstanding'],
+      ],
+      figures: [
+        ['select', '`SELECT` per second'],
+        ['any', '`any` per second'],
+        ['any, of select', 'Relative to the `SELECT`'],
+        ['linearizable', '`linearizable` per second'],
+        ['linearizable, of select', 'Relative to the `SELECT`'],
+      ],
+    },
+    figures: [['a list after a move', 'A linearizable list after a move, median', 'ms']],
+  },
+  {
     what: 'lists',
     group: 'reads',
     title: 'Lists',
@@ -743,13 +766,71 @@ export const SECTIONS: readonly Section[] = [
       ['rebuild --all', '`rebuild --all`', 's'],
       ['rebuild history', '`rebuild history`', 's'],
       ['rebuild placement', '`rebuild placement`', 's'],
+      ['rebuild placement --source log', '`rebuild placement --source log`', 's'],
       ['rebuild --current', '`rebuild --current`', 's'],
-      ['rebuild placement --current', '`rebuild placement --current`', 's'],
       ['verify --all', '`verify --all`', 's'],
       ['verify --current', '`verify --current`', 's'],
       ['copy placement', "PostgreSQL's copy of `placement`", 's'],
       ['copy history', "PostgreSQL's copy of `history`", 's'],
     ],
+  },
+  {
+    what: 'rebuild-release',
+    group: 'administration',
+    title: 'Rebuilds beside the previous release',
+    method:
+      'One node of each build has 300,000 placements and 600,000 moves, and they take turns with the default rebuilds. ' +
+      'A client meanwhile sends a lookup and a move every 10 ms. Under saturation, the log begins with 10,000 placements and ' +
+      '20,000 moves, and 256 moves are outstanding. The figures are medians of three pairs.',
+    grid: {
+      subjects: ['placement', 'history'].flatMap((table): NameAndLabel[] => [
+        [`probed ${table}, this build`, `\`${table}\``],
+        [`probed ${table}, release`, `\`${table}\`, previous release`],
+      ]),
+      figures: [
+        ['time', 'Time, s'],
+        ['longest lookup', 'Longest lookup, ms'],
+        ["writes' p99", "The writes' p99, ms"],
+      ],
+    },
+    figures: [
+      ['probed placement: time, of the release', '`placement`, relative time', ''],
+      ['probed history: time, of the release', '`history`, relative time', ''],
+      [
+        'saturated placement: time, of the release',
+        '`placement` under saturation, relative time',
+        '',
+      ],
+      ['saturated history: time, of the release', '`history` under saturation, relative time', ''],
+    ],
+  },
+  {
+    what: 'pauses',
+    group: 'administration',
+    title: 'Pauses of a node',
+    method:
+      'One gathered namespace has a million small records, on three nodes with tables. A pause is the largest value of ' +
+      '`metad_event_loop_delay_max_seconds` on any node, which includes the time that a node waits for a core. ' +
+      'The run fails if an operation on all three nodes causes an election.',
+    figures: [],
+    grid: {
+      subjects: [
+        ['snapshot', 'A snapshot'],
+        ['catch-up', 'The catch-up of a follower that has missed all records'],
+        ['comparison', '`check digest`'],
+        ['cache', 'The load of a cache'],
+        ['verification', '`projection verify`'],
+        ['rebuild', '`projection rebuild`'],
+        ['backup', '`backup create`'],
+        ['erasure', '`erase` of a record'],
+        ['trim', '`retention trim --before now`'],
+        ['kind change', 'A change to the kind that rewrites every record'],
+      ],
+      figures: [
+        ['time', 'Time, s'],
+        ['longest pause', 'Longest pause, ms'],
+      ],
+    },
   },
   {
     what: 'read-model',
@@ -764,7 +845,7 @@ export const SECTIONS: readonly Section[] = [
       ['subscription with tables', 'Subscription with the same tables', 'events/s'],
       ['subscription with tables and batches', 'The same with `batchSize: 1000`', 'events/s'],
       ['subscription without work', 'Subscription whose handler does nothing', 'events/s'],
-      ['projection rebuild', '`metactl projection rebuild placement`', 'events/s'],
+      ['projection rebuild', '`metactl projection rebuild placement --source log`', 'events/s'],
       ['bare watch', 'Watch of that kind', 'events/s'],
       ['many rows', 'Build of 300,000 rows', 'events/s'],
       ['heap with many rows', 'Growth of its heap', 'MB'],
