@@ -318,7 +318,7 @@ describeWith(missing, 'the set-up of metad init', () => {
       'exited with 3',
     );
     expect(await type('metactl read-model skip search')).toMatch(/skipped +resource acme\/db-7/);
-    await modelsShow(/search +1 +following +- +-/);
+    await modelsShow(/search +1 +1 +following +- +-/);
     const rows = ['acme/db-1 n1', 'acme/db-8 n2'];
     expect(await readTable('search_v1.place')).toEqual(rows);
     expect(await type('metactl read-model rebuild search')).toMatch(
