@@ -19,6 +19,7 @@ export async function rebuildAll(administration: Administration, node: number): 
   for (const { name } of items) {
     const { jobId } = await administration.ask<{ jobId: string }>(node, 'projection', 'rebuild', {
       name,
+      source: 'log',
     });
     const job = await eventually(
       `the rebuild of ${name}`,

@@ -187,7 +187,10 @@ describe('kinds that are applied to a running cluster', () => {
     await cluster.settled();
     await cluster.jobsEnded();
     for (const name of ['gpu_pool', 'feature_flag']) {
-      const { jobId } = await cluster.request('admin.n2.projection.rebuild', { name });
+      const { jobId } = await cluster.request('admin.n2.projection.rebuild', {
+        name,
+        source: 'log',
+      });
       const job = await eventually('the rebuild has ended', async () => {
         const shown = await cluster.request('admin.n2.job.show', { jobId });
         return shown['state'] !== 'running' && shown;

@@ -228,7 +228,7 @@ describe('kinds that are converted from CRDs', () => {
     expect(before).toHaveLength(14);
     await cluster.jobsEnded();
     for (const kind of ['signing-key', 'traffic-policy']) {
-      await metactl('projection', 'rebuild', kind);
+      await metactl('projection', 'rebuild', kind, '--source', 'log');
       await metactl('projection', 'verify', kind);
     }
     await cluster.settled();

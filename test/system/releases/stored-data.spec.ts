@@ -242,7 +242,9 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
           expect.arrayContaining(['history', 'resource', 'gpu_pool']),
         );
         for (const { name } of projections) {
-          expect(await metactl(`projection rebuild ${String(name)} --node n1`)).toMatchObject({
+          expect(
+            await metactl(`projection rebuild ${String(name)} --node n1 --source log`),
+          ).toMatchObject({
             state: 'done',
             options: { source: 'log' },
             report: { activated: true, equalsLive: true },

@@ -186,7 +186,13 @@ describe('a rotation', () => {
     expect(historyBefore.filter((row) => !rows.has(JSON.stringify(row)))).toEqual([]);
 
     for (const projection of ['customer', 'history']) {
-      const { code, out } = await cluster.metactl(['projection', 'rebuild', projection]);
+      const { code, out } = await cluster.metactl([
+        'projection',
+        'rebuild',
+        projection,
+        '--source',
+        'log',
+      ]);
       expect([code, out]).toEqual([0, expect.stringMatching(/version before +equal/)]);
     }
     expect(await readHistory()).toEqual(history);

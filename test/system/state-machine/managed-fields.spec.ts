@@ -163,7 +163,9 @@ describe('kinds that have records', () => {
 
   it('have the same rows after a rebuild', async () => {
     for (const name of ['machine', 'job', 'history']) {
-      await eventually(`${name} is rebuilt`, () => metactl('projection', 'rebuild', name));
+      await eventually(`${name} is rebuilt`, () =>
+        metactl('projection', 'rebuild', name, '--source', 'log'),
+      );
       await metactl('projection', 'verify', name);
     }
     await expectReadModel();
@@ -252,7 +254,9 @@ describe('the values of uniqueInNamespace', () => {
     await backUpAndRestore('unique');
     await expectTaken('d1');
     for (const name of ['site', 'history']) {
-      await eventually(`${name} is rebuilt`, () => metactl('projection', 'rebuild', name));
+      await eventually(`${name} is rebuilt`, () =>
+        metactl('projection', 'rebuild', name, '--source', 'log'),
+      );
       await metactl('projection', 'verify', name);
     }
     await expectNoClaims();

@@ -337,7 +337,7 @@ describeWith(missingNatsServer() ?? (await missingPostgres()), 'a cluster', () =
       await cluster.stop(...cluster.nodes);
       await cluster.start(...cluster.nodes);
       await cluster.settled();
-      await metactl('projection rebuild --all');
+      await metactl('projection rebuild --all --source log');
       expect(await history()).toEqual(before);
       await change.verify();
     });

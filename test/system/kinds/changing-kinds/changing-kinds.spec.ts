@@ -284,7 +284,9 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
     it('has equal replicas, and a table that equals its rebuild', async () => {
       await cluster.settled();
       await cluster.jobsEnded();
-      expect(JSON.parse(await metactl('projection', 'rebuild', kind, '-o', 'json'))).toMatchObject({
+      expect(
+        JSON.parse(await metactl('projection', 'rebuild', kind, '--source', 'log', '-o', 'json')),
+      ).toMatchObject({
         state: 'done',
         report: { activated: true, equalsLive: true },
       });

@@ -183,7 +183,11 @@ describe.each([
     const ids = [];
     while (ids.length < FILLED.length) {
       const [name, ...others] = FILLED.slice(ids.length);
-      const first = await cluster.admin(node, 'projection.rebuild', { name, with: others });
+      const first = await cluster.admin(node, 'projection.rebuild', {
+        name,
+        with: others,
+        source: 'log',
+      });
       const started = [first, ...first.with].filter(({ error }) => error?.code !== 'OVERLOADED');
       ids.push(...started.map(({ jobId }) => jobId));
     }

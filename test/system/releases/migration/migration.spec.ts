@@ -182,7 +182,10 @@ describeWith(missing, 'after a migration from release 0.1', () => {
 
     it('has the same rows after every projection is rebuilt from the log', async () => {
       for (const name of Object.keys(VIEW_QUERIES)) {
-        const { jobId } = await wire.request('admin.n2.projection.rebuild', { name });
+        const { jobId } = await wire.request('admin.n2.projection.rebuild', {
+          name,
+          source: 'log',
+        });
         const job = await eventually(`the rebuild of ${name} ends`, async () => {
           const shown = await wire.request('admin.n2.job.show', { jobId });
           return shown['state'] !== 'running' && shown;
