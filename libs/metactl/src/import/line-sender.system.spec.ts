@@ -53,3 +53,14 @@ it.each([
   expect(outcome).toMatch(isSent ? 'applied' : 'no longer remembers');
   expect(sent).toHaveLength(isSent ? 1 : 0);
 });
+
+it.each([
+  [true, 'applied'],
+  [false, 'duplicate'],
+])('if isFirstRun is %s, a resent duplicate counts as %s', async (isFirstRun, outcome) => {
+  const content = { namespace: 'prod', command: 'Credit', data: { amount: 1 } };
+  const command = async () => ({ outcome: 'duplicate', resent: true, brief: true });
+  const sender = new LineSender({ command }, null, { label: '', dryRun: false, isFirstRun });
+  const line = parseImportLine(1, JSON.stringify(content), 'prod');
+  expect(await sender.send(line, content, [], 'first')).toBe(outcome);
+});

@@ -443,6 +443,8 @@ export class LineSender {
       ? this.target.setRecord(namespace, request)
       : this.target.command(namespace, command, request));
     if (dryRun || reply.outcome !== 'duplicate' || reply.resent !== true) return reply;
+    // An earlier run may have applied the command, which a resent command cannot rule out.
+    if (this.options.isFirstRun === false) return reply;
     // The command is a duplicate of this import's own attempt, whose reply was lost.
     const isNoop = reply.brief !== true && reply.events.length === 0;
     return { ...reply, outcome: isNoop ? 'noop' : 'applied' };
