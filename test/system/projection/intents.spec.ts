@@ -35,9 +35,11 @@ const sql = (text: string) => execute<any>(postgres.url, text, '-c search_path=m
 const send = (name: string, data: object, options = {}) =>
   (cluster.client.newSession() as any).command(name, data, options);
 
-async function apply(commands?: object): Promise<void> {
+async function apply(commands, dropEvents?): Promise<void> {
   const written = placementKind(commands);
-  expect(await cluster.admin('_any', 'kind.apply', { written })).not.toHaveProperty('error');
+  expect(await cluster.admin('_any', 'kind.apply', { written, dropEvents })).not.toHaveProperty(
+    'error',
+  );
   await eventually('the kind is ready', async () => {
     const { state, refused } = await cluster.admin('_any', 'kind.show', { kind: 'placement' });
     return state === 'ready' && refused === undefined;
@@ -123,13 +125,16 @@ it('has the origins in the live history, although the role owns no view', async 
 it('keeps them after the command was changed and removed, also through a rebuild', async () => {
   await sql('GRANT metad_owner TO metad_node');
   const input = { cellId: { type: 'id' } };
-  await apply({
-    MoveTenant: { ...MOVE_TENANT, input, set: { cell: 'input.cellId' }, event: 'Relocated' },
-  });
+  await apply(
+    {
+      MoveTenant: { ...MOVE_TENANT, input, set: { cell: 'input.cellId' }, event: 'Relocated' },
+    },
+    ['TenantMoved'],
+  );
   await send('MoveTenant', { tenant: 'beta', cellId: 'eu-4' });
   expected.beta.push({ intent: intentOf({ cellId: 'eu-4' }, 'Relocated') });
   await expectOrigins();
-  await apply();
+  await apply(undefined, ['Relocated']);
   await rebuild();
   await expectOrigins();
 });
