@@ -80,6 +80,8 @@ describe('a linearizable list with a filter', () => {
 
   it('waits only for the changes that affect it', async () => {
     const [first = ''] = addresses;
+    // A list with a single value would be answered from memory, and would not wait for the table.
+    const inCell = (cell) => ({ cell: { in: [cell, 'unused'] } });
     await client.command('PlaceTenant', { tenantId: 'settled', cell: 'calm' });
     for (const address of addresses) await listAt(address, {});
     await client.admin('projection.pause', { name: 'tenant' });
@@ -92,17 +94,17 @@ describe('a linearizable list with a filter', () => {
       const written = await client.command('PlaceTenant', { tenantId: 'late', cell: 'busy' });
       const [[partition, index] = [0, 0]] = parseLogPosition(written.position).indexes;
       for (const address of addresses) {
-        const answer = await listAt(address, { cell: 'calm' });
+        const answer = await listAt(address, inCell('calm'));
         expect(idsOf(answer)).toEqual(['settled']);
         const reached = parseLogPosition(answer.position).indexes.get(partition);
         expect(reached).toBeGreaterThanOrEqual(index);
       }
-      const affected = await post(first, 'queries/prod/ListTenants', { params: { cell: 'busy' } });
+      const affected = await post(first, 'queries/prod/ListTenants', { params: inCell('busy') });
       expect(affected.error?.code).toBe('POSITION_NOT_REACHED');
     } finally {
       await client.admin('projection.resume', { name: 'tenant' });
     }
-    expect(idsOf(await listAt(first, { cell: 'busy' }))).toEqual(['late']);
+    expect(idsOf(await listAt(first, inCell('busy')))).toEqual(['late']);
   });
 });
 

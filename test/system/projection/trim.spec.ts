@@ -244,8 +244,8 @@ describe('a rebuild', () => {
       node.source.read = (partition, after, most, reader) => {
         const { index } = node.source.horizon(one);
         if (reader?.readerType === 'rebuild' && after > index && index < 300)
-          moveHorizon(after + 20);
-        return read(partition, after, Math.min(most, 80), reader);
+          moveHorizon(after + 40);
+        return read(partition, after, Math.min(most, 60), reader);
       };
       expect(await rebuild(name)).toMatchObject({ state: 'done', report: { equalsLive: true } });
       expect(node.source.horizon(one).index).toBe(300);

@@ -302,8 +302,8 @@ describe('jobs that start together', () => {
     node.work(2, 20);
     await startAll((name, group) => jobs().verify(name, group));
     await expectEqual();
-    // Each partition is replayed once for the current records, and once for the history.
-    expect(node.replayed.machines).toBe(4);
+    // Each partition is replayed for the current records, for the history, and to check its log.
+    expect(node.replayed.machines).toBe(6);
     for (const name of NAMES) await node.projections.resume(name);
   });
 
