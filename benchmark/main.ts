@@ -14,6 +14,7 @@ import { customers } from './customers/customers.js';
 import { isolation } from './customers/isolation.js';
 import { fleet } from './fleet/fleet.js';
 import { instructions } from './instructions/instructions.js';
+import { interfaces } from './interfaces/interfaces.js';
 import { ensureFolder } from './load/system-under-test.js';
 import { baseline, BASELINE_LOADS } from './measures/baseline/baseline.js';
 import { bucket } from './measures/bucket.js';
@@ -84,6 +85,8 @@ const usage = `usage: npm run bench -- <what> [options]
                           connection and on 1,000; a comparison with a release is not saved
   lists                   indexed list queries through the client, beside a bare SELECT
   placement-lists         the tenants of a cell, beside a bare SELECT, also during moves
+  interfaces [part,...]   a lookup, list, write and transaction through client, buses, proxy, fetch, http
+                          and go, with 1,000 and a million records; selected parts are not saved
   selectors               label selectors, ranges and sorting, compared with an equality filter
   import                  metactl import of 100,000 records, compared with puts to etcd
   restart                 CPU time of a restart with a million records
@@ -137,7 +140,7 @@ options
   --no-projections        metad without SQL
   --partitions N          user partitions of metad (8)
   --rounds N              rounds in versus (5), coordination, placement, rebuild and overload (3), trimming (2),
-                          in transactions (5), partitions (8) and baseline (40),
+                          in transactions and interfaces (5), partitions (8) and baseline (40),
                           kills in failover (20), runs in slow-leader (10)
   --node PATH             the \`node\` binary that runs metad (24 or newer, if available)`;
 
@@ -160,6 +163,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   projection,
   lists,
   'placement-lists': placementLists,
+  interfaces: (options, parts) =>
+    parts ? nothing(interfaces(options, parts).then(printFigures)) : interfaces(options, parts),
   selectors,
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];
