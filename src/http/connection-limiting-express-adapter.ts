@@ -12,9 +12,9 @@ import {
   limitConnectionsPerAddress,
   type DroppedConnectionCounter,
 } from './open-connections.js';
-import { ExpressAdapter } from '@nestjs/platform-express';
 import { HEALTH_PROBE_PATHS } from './access/route-access.js';
 import type { HttpsFiles } from './https-files.js';
+import { LeanExpressAdapter } from './lean-express-adapter.js';
 
 export const HTTP_LIMITS = {
   /** Time allowed for the TLS handshake and for the request headers to arrive, in milliseconds. */
@@ -39,7 +39,7 @@ type Listener = NonNullable<Parameters<typeof createPlain>[1]>;
 /**
  * An Express adapter that disconnects clients that send too slowly or open too many connections.
  */
-export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
+export class ConnectionLimitingExpressAdapter extends LeanExpressAdapter {
   private probes: Server | null = null;
   private readonly tlsServers: TlsServer[] = [];
 
@@ -94,6 +94,7 @@ export class ConnectionLimitingExpressAdapter extends ExpressAdapter {
   private serverFor(listener: Listener, more: TlsOptions = {}): Server {
     const { limits, tls } = this;
     const options: ServerOptions = {
+      ...this.messageClasses,
       headersTimeout: limits.headersTimeoutMs,
       requestTimeout: limits.requestTimeoutMs,
       connectionsCheckingInterval: limits.checkEveryMs,

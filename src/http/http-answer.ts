@@ -3,13 +3,15 @@ import type { Request, Response } from 'express';
 
 const pathCharsMax = 200;
 
-/** Sends a JSON body. */
-export function sendJson(response: Response, body: string, status = 200): void {
-  response.status(status).type('application/json');
+/** Sends a JSON body. Express's `send` would also hash it for an ETag, although no reply may be cached. */
+export function sendJson(response: Response, body: string, status = response.statusCode): void {
+  response.statusCode = status;
+  response.setHeader('Content-Type', 'application/json; charset=utf-8');
+  response.setHeader('Content-Length', Buffer.byteLength(body));
   if (status === 503) response.setHeader('Retry-After', '1');
   // The rest of an oversized body has not been read, so the connection cannot be reused.
   if (status === 413) response.setHeader('Connection', 'close');
-  response.send(body);
+  response.end(body);
 }
 
 /**

@@ -5,6 +5,7 @@ import type { DroppedConnectionCounter } from './open-connections.js';
 import type { NextFunction, Request, Response } from 'express';
 import { waitForPromiseOrTimeout } from '../common/wait-at-most.js';
 import { sendJsonError } from './http-answer.js';
+import { OpenResponses } from './open-responses.js';
 
 /** Time allowed at shutdown for the last responses to reach their clients, in milliseconds. */
 const flushMsMax = 300;
@@ -20,7 +21,7 @@ const unreadMsMax = 30_000;
  * operation, this class also disconnects clients that do not read their responses.
  */
 export class HttpDrain {
-  private readonly open = new Set<Response>();
+  private readonly open = new OpenResponses<Response>();
   /**
    * The responses that were blocked at the previous periodic check because the client was not
    * reading them.
@@ -50,9 +51,7 @@ export class HttpDrain {
       sendJsonError(response, new MetadError('NO_LEADER', message, { retryAfterMs: 0 }));
       return;
     }
-    this.open.add(response);
-    response.once('close', () => {
-      this.open.delete(response);
+    this.open.add(response, response, () => {
       this.unread.delete(response);
       if (!this.isLeaving) return;
       this.closeIdleConnections();

@@ -5,8 +5,9 @@ import {
   type NodeRequestHandlingSettings,
 } from '../transport/incoming-request.js';
 import { callerName, requireKindAccess } from './access/caller.js';
+import { RequestProperty } from './request-property.js';
 
-const apiRequests = new WeakMap<Request, HttpRequest>();
+const apiRequests = new RequestProperty<HttpRequest>();
 
 /** A command, query or administrative request that arrived over HTTP. */
 export class HttpRequest extends IncomingRequest {

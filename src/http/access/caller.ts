@@ -1,4 +1,5 @@
 import type { Request } from 'express';
+import { RequestProperty } from '../request-property.js';
 
 /** A summary of what the sender of an HTTP request is allowed to do. */
 export interface CallerPermissions {
@@ -13,7 +14,7 @@ interface Caller {
 }
 
 const ALL: CallerPermissions = { mayOperate: true, writesIn: null };
-const callers = new WeakMap<Request, Caller>();
+const callers = new RequestProperty<Caller>();
 
 /**
  * Attaches the caller's name and permissions to an HTTP request. `name` is null if the node
@@ -33,7 +34,7 @@ export const callerName = (request: Request): string | null => callers.get(reque
 export const callerPermissions = (request: Request): CallerPermissions =>
   callers.get(request)?.permitted ?? { mayOperate: false, writesIn: [] };
 
-const kindChecks = new WeakMap<Request, (kind: string | null) => void>();
+const kindChecks = new RequestProperty<(kind: string | null) => void>();
 
 /** Attaches the function that `requireKindAccess` calls for a request that has a token. */
 export const setKindCheck = (request: Request, check: (kind: string | null) => void): void => {

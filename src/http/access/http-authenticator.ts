@@ -10,6 +10,7 @@ import type { AccessRight } from '@metad/settings/tokens-file.js';
 import type { TokenStore } from '../../auth/tokens/token-store.js';
 import type { NextFunction, Request, Response } from 'express';
 import { sendJsonError } from '../http-answer.js';
+import { OpenResponses } from '../open-responses.js';
 import { setSecurityHeaders } from '../security-headers.js';
 import { callerName, setKindCheck, setRequestCaller } from './caller.js';
 import {
@@ -98,7 +99,7 @@ export class HttpAuthenticator {
    * The responses that are still open. Their tokens are rechecked periodically, because a token can
    * expire while a response is streaming.
    */
-  private readonly allowed = new Map<Response, GrantedAccess>();
+  private readonly allowed = new OpenResponses<{ response: Response; access: GrantedAccess }>();
 
   constructor(private readonly options: HttpAuthenticatorOptions) {
     const { tokens, provider = null, now = Date.now } = options;
@@ -123,21 +124,18 @@ export class HttpAuthenticator {
       return;
     }
     if (response.destroyed) return; // The client disconnected while its token was being verified.
-    if (allowance !== null) {
-      this.allowed.set(response, allowance);
-      response.once('close', () => this.allowed.delete(response));
-    }
+    if (allowance !== null) this.allowed.add(response, { response, access: allowance });
     next();
   };
 
   /** Closes streams whose token has expired, been revoked or lost rights. Runs every second. */
   review(): void {
-    for (const [response, { request, holder, need }] of this.allowed) {
+    for (const { response, access } of this.allowed) {
+      const { request, holder, need } = access;
       // Close only streaming responses when a token becomes invalid. An ordinary request, which has
       // not sent its headers yet, may finish.
-      if (!response.headersSent) continue;
+      if (!response.headersSent || response.destroyed) continue;
       if (hasPermission(holder.rights(), need)) continue;
-      this.allowed.delete(response);
       const name = callerName(request);
       this.report(
         request,

@@ -13,3 +13,13 @@ it.each([
 it.each(['[fd00::3]:8080', '[::]', '[:::]', 'fd00::2'])('rejects the Host header %s', (host) => {
   expect(checkHostHeader({ host }, ['fd00::2', 'fe80::1%eth0'])).toContain('not a name');
 });
+
+it.each([
+  ['127.0.0.1:8080', true],
+  ['LocalHost', true],
+  ['metad.example:8080', true],
+  ['metad.example.org', false],
+  ['', false],
+])('compares the whole name in the Host header "%s", in any case', (host, isAccepted) => {
+  expect(checkHostHeader({ host }, ['metad.example']) === null).toBe(isAccepted);
+});

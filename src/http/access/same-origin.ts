@@ -34,7 +34,8 @@ export function checkHostHeader(
   names: readonly string[],
 ): string | null {
   const [, name = ''] = hostHeader.exec(headers.host ?? '') ?? [];
-  if ([...LOOPBACK_NAMES, ...names].map(normalizeHost).includes(normalizeHost(name))) return null;
+  const known = [...LOOPBACK_NAMES, ...names];
+  if (known.includes(name) || known.map(normalizeHost).includes(normalizeHost(name))) return null;
   return 'the Host header is not a name of this node; add the name to METAD_HTTP_HOSTS to allow it';
 }
 
