@@ -86,7 +86,7 @@ func (c *Client) Close() {
 //
 // Lookup retries until ctx ends, or for 30 seconds if ctx has no deadline.
 func Lookup[T any](ctx context.Context, c *Client, kind string, key any) (Record[T], error) {
-	return readRecord[T](ctx, c, c.subject("query", lookupName(kind)), kind, key)
+	return readRecord[T](ctx, c, c.subject("query", requestName("Get", kind)), kind, key)
 }
 
 // Reveal is like [Lookup], but returns the clear values of the record's secret fields. Lookup and
@@ -106,19 +106,19 @@ func readRecord[T any](ctx context.Context, c *Client, subject, kind string, key
 	if err := checkName("kind", kind); err != nil {
 		return Record[T]{}, err
 	}
-	var reply struct{ Item wireRecord }
+	var reply queryReply
 	if _, err := c.call(ctx, subject, Fields{"params": key}, &reply); err != nil {
 		return Record[T]{}, err
 	}
 	return decodeRecord[T](&reply.Item)
 }
 
-// lookupName returns the name of the query that reads one record, such as GetGpuPool for gpu-pool.
-func lookupName(kind string) string {
-	name := "Get" + wordStart.ReplaceAllStringFunc(kind, func(start string) string {
+// requestName joins a verb and the name or the plural of a kind, as in GetGpuPool for gpu-pool.
+func requestName(verb, noun string) string {
+	name := verb + wordStart.ReplaceAllStringFunc(noun, func(start string) string {
 		return strings.ToUpper(start[len(start)-1:])
 	})
-	if strings.HasPrefix(kind, "_") {
+	if strings.HasPrefix(noun, "_") {
 		return "_" + name
 	}
 	return name

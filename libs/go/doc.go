@@ -1,10 +1,12 @@
 // Package metad is a client for metad, a replicated metadata service on NATS.
 //
 // A [Client] serves one namespace over a NATS connection that the program owns. [Lookup] reads a
-// record, [Update] changes one, [Client.Command] runs any command, and a [Cache] keeps a copy of all
-// records of a kind in memory. Records are decoded with encoding/json into a type of the program, which
-// needs only the fields that the program uses. Write such a type back with Update, because a put would
-// erase the other fields. Only [Reveal] returns the clear values of secret fields.
+// record, [List] reads those that match a filter, [Update] changes one, [Client.Command] runs any
+// command, and a [Cache] keeps a copy of all records of a kind in memory.
+//
+// Records are decoded with encoding/json into a type of the program, which needs only the fields that
+// the program uses. Write such a type back with Update, because a put would erase the other fields.
+// Only [Reveal] returns the clear values of secret fields.
 //
 // # Connection
 //

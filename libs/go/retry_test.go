@@ -129,6 +129,6 @@ func TestCommandIDIsAUUIDOfVersion7(t *testing.T) {
 
 func TestLookupNames(t *testing.T) {
 	for kind, want := range map[string]string{"tenant": "GetTenant", "gpu-pool": "GetGpuPool", "_lock": "_GetLock"} {
-		equal(t, lookupName(kind), want)
+		equal(t, requestName("Get", kind), want)
 	}
 }

@@ -185,6 +185,9 @@ func decodeReply(subject string, msg *nats.Msg, reply any) error {
 	if isNoResponders(msg) {
 		return unsentError{fmt.Errorf("no node serves %s: %w", subject, nats.ErrNoResponders)}
 	}
+	if query, ok := reply.(*queryReply); ok && query.scan(msg.Data) {
+		return nil
+	}
 	var failure struct{ Error *Error }
 	err := json.Unmarshal(msg.Data, &failure)
 	if err == nil && failure.Error != nil {

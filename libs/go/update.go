@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"reflect"
 	"sort"
-	"strings"
 )
 
 // builtInWrites has the commands of the built-in kinds. Each needs all required fields of its record.
@@ -90,7 +89,7 @@ func (c *Client) checkRemovals(ctx context.Context, kind string, key any, put co
 		return nil
 	}
 	sort.Strings(removed)
-	written, err := c.dryRun(ctx, commandName("Put", kind), put)
+	written, err := c.dryRun(ctx, requestName("Put", kind), put)
 	if err != nil {
 		return err
 	}
@@ -100,7 +99,7 @@ func (c *Client) checkRemovals(ctx context.Context, kind string, key any, put co
 		}
 		data, _ := encodeObject(key) // planWrite has encoded the key.
 		data[name] = nil
-		patched, err := c.dryRun(ctx, commandName("Patch", kind), command{Data: data, Expect: put.Expect})
+		patched, err := c.dryRun(ctx, requestName("Patch", kind), command{Data: data, Expect: put.Expect})
 		if err != nil && !errors.Is(err, ErrRuleViolated) && !errors.Is(err, ErrInvalidArgument) {
 			return err
 		}
@@ -123,8 +122,6 @@ func (c *Client) dryRun(ctx context.Context, name string, body command) (object,
 	}
 	return encodeObject(reply.Record.Data)
 }
-
-func commandName(verb, kind string) string { return strings.Replace(lookupName(kind), "Get", verb, 1) }
 
 // editData returns all data of a record, without and with the program's change.
 func editData[T any](found Record[json.RawMessage], change func(*T) error) (stored, wanted object, err error) {
@@ -181,7 +178,7 @@ func planWrite(kind string, key any, stored, wanted object) (string, command, er
 			known = append(known, name)
 		}
 	}
-	return commandName("Put", kind), command{Data: data, KnownFields: known}, nil
+	return requestName("Put", kind), command{Data: data, KnownFields: known}, nil
 }
 
 // markRemovals adds a null for each stored property that wanted lacks, as a merge patch requires.

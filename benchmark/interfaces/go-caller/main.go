@@ -36,7 +36,6 @@ type placement struct {
 }
 
 type cluster struct {
-	conn       *nats.Conn
 	client     *metad.Client
 	placements int64
 	next       atomic.Int64
@@ -66,11 +65,11 @@ func main() {
 }
 
 func connect(r round) *cluster {
-	conn, err := nats.Connect(r.NatsURL, metad.ConnectOptions(), nats.CustomInboxPrefix("_INBOX.prod"))
+	conn, err := nats.Connect(r.NatsURL, metad.ConnectOptions())
 	check(err)
 	client, err := metad.New(conn, "prod")
 	check(err)
-	return &cluster{conn: conn, client: client, placements: r.Placements}
+	return &cluster{client: client, placements: r.Placements}
 }
 
 func (c *cluster) run(r round) {
@@ -117,21 +116,16 @@ func (c *cluster) lookup(ctx context.Context) {
 	}
 }
 
-// list sends a plain request, because the module has no lists.
-func (c *cluster) list(context.Context) {
+func (c *cluster) list(ctx context.Context) {
 	cell := c.cellOf(c.take(), 0)
-	body, err := json.Marshal(metad.Fields{"params": metad.Fields{"cell": cell}, "limit": pageItems})
+	records, err := metad.List[placement](ctx, c.client, "placements", metad.Fields{"cell": cell}, metad.Limit(pageItems))
 	check(err)
-	message, err := c.conn.Request("metad.v1.query.prod.ListPlacements", body, 10*time.Second)
-	check(err)
-	var page struct{ Items []metad.Record[placement] }
-	check(json.Unmarshal(message.Data, &page))
-	isRight := len(page.Items) == pageItems
-	for _, item := range page.Items {
-		isRight = isRight && item.Data.Cell == cell
+	isRight := len(records) == pageItems
+	for _, record := range records {
+		isRight = isRight && record.Data.Cell == cell
 	}
 	if !isRight {
-		log.Fatalf("the list of %s has returned %s", cell, message.Data)
+		log.Fatalf("the list of %s has returned %+v", cell, records)
 	}
 }
 

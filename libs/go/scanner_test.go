@@ -28,11 +28,41 @@ func TestScannerAgreesWithEncodingJSON(t *testing.T) {
 		if _, ok := scanBatch(nil, []byte(usual[:at])); ok {
 			t.Errorf("the scanner accepted the first %d bytes", at)
 		}
-		for _, inserted := range []string{"", " ", `"`, `\`, `\"`, ",", ":", "{", "}", "[", "]", "0", "\xff"} {
-			for _, text := range []string{usual[:at] + inserted + usual[at:], usual[:at] + inserted + usual[at+1:]} {
-				if records, ok := scanBatch(nil, []byte(text)); ok && json.Valid([]byte(text)) {
-					equal(t, records, decodeBatch(t, text))
-				}
+		for _, text := range alterationsAt(usual, at) {
+			if records, ok := scanBatch(nil, []byte(text)); ok && json.Valid([]byte(text)) {
+				equal(t, records, decodeBatch(t, text))
+			}
+		}
+	}
+}
+
+func alterationsAt(usual string, at int) (texts []string) {
+	for _, inserted := range []string{"", " ", `"`, `\`, `\"`, ",", ":", "{", "}", "[", "]", "0", "\xff"} {
+		texts = append(texts, usual[:at]+inserted+usual[at:], usual[:at]+inserted+usual[at+1:])
+	}
+	return texts
+}
+
+func TestScannedRepliesAgreeWithEncodingJSON(t *testing.T) {
+	scan := func(text string) bool {
+		var scanned, want queryReply
+		ok := scanned.scan([]byte(text))
+		if ok && !json.Valid([]byte(text)) {
+			return true
+		}
+		if ok {
+			must(t, json.Unmarshal([]byte(text), &want))
+		}
+		equal(t, scanned, want)
+		return ok
+	}
+	lookup := `{"item":` + usualRecords[0] + `,"position":"m1.aa.1.10","lagMs":0}`
+	for _, usual := range []string{lookup, page("", usualRecords[1]), page("next", usualRecords...)} {
+		equal(t, scan(usual), true)
+		for at := range usual {
+			equal(t, scan(usual[:at]), false)
+			for _, text := range alterationsAt(usual, at) {
+				scan(text)
 			}
 		}
 	}

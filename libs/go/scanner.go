@@ -7,30 +7,65 @@ import (
 	"unicode/utf8"
 )
 
-// scanBatch appends the records of a snapshot-batch message. Their Data refer to the message's bytes.
+// recordScanner reads the records of a message. Their Data refer to the message's bytes.
 //
-// Loading a cache with encoding/json alone spends most of its time on the fields around each
-// record's data. This function reads those fields directly. It knows only the compact form that nodes
+// Decoding records with encoding/json alone spends most of its time on the fields around each
+// record's data. The scanner reads those fields directly. It knows only the compact form that nodes
 // send, and returns false for any other message, which the caller then passes to encoding/json. It
 // does not validate the values that it skips, or the data, which encoding/json decodes later.
+type recordScanner struct{ rest []byte }
+
+// scanBatch appends the records of a snapshot-batch message.
 func scanBatch(records []wireRecord, message []byte) ([]wireRecord, bool) {
-	s := batchScanner{rest: message}
+	s := recordScanner{rest: message}
 	if !s.skip(`{"event":"snapshot-batch","records":[`) {
 		return nil, false
 	}
+	records, ok := s.scanRecords(records)
+	return records, ok && s.skip(`],"position":`) && s.nextValue() != nil && string(s.rest) == "}"
+}
+
+// queryReply is the reply to a lookup, which has an item, or a page of a list.
+type queryReply struct {
+	Item   wireRecord
+	Items  []wireRecord
+	Cursor string
+}
+
+// scan fills the reply, or returns false and leaves it unchanged.
+func (r *queryReply) scan(message []byte) bool {
+	var reply queryReply
+	s, ok := recordScanner{rest: message}, false
+	if s.skip(`{"item":`) {
+		ok = s.scanRecord(&reply.Item)
+	} else if s.skip(`{"items":[`) {
+		reply.Items, ok = s.scanRecords(nil)
+		ok = ok && s.skip("]")
+	}
+	if ok && s.skip(`,"cursor":`) {
+		ok = setText(&reply.Cursor, s.nextValue())
+	}
+	ok = ok && s.skip(`,"position":`) && s.nextValue() != nil &&
+		s.skip(`,"lagMs":`) && s.nextValue() != nil && string(s.rest) == "}"
+	if ok {
+		*r = reply
+	}
+	return ok
+}
+
+// scanRecords appends one or more records that are separated by commas.
+func (s *recordScanner) scanRecords(records []wireRecord) ([]wireRecord, bool) {
 	for hasMore := true; hasMore; hasMore = s.skip(",") {
 		records = append(records, wireRecord{})
 		if !s.scanRecord(&records[len(records)-1]) {
 			return nil, false
 		}
 	}
-	return records, s.skip(`],"position":`) && s.nextValue() != nil && string(s.rest) == "}"
+	return records, true
 }
 
-type batchScanner struct{ rest []byte }
-
 // skip consumes text if the rest begins with it.
-func (s *batchScanner) skip(text string) bool {
+func (s *recordScanner) skip(text string) bool {
 	if len(s.rest) < len(text) || string(s.rest[:len(text)]) != text {
 		return false
 	}
@@ -38,7 +73,7 @@ func (s *batchScanner) skip(text string) bool {
 	return true
 }
 
-func (s *batchScanner) scanRecord(record *wireRecord) bool {
+func (s *recordScanner) scanRecord(record *wireRecord) bool {
 	if !s.skip("{") {
 		return false
 	}
@@ -55,7 +90,7 @@ func (s *batchScanner) scanRecord(record *wireRecord) bool {
 }
 
 // nextValue consumes one JSON value, and returns nil if the message ends within the value.
-func (s *batchScanner) nextValue() []byte {
+func (s *recordScanner) nextValue() []byte {
 	rest, depth := s.rest, 0
 	for at := 0; at < len(rest); at++ {
 		switch c := rest[at]; {
