@@ -1,3 +1,4 @@
+import { eventually } from '../../test/cluster/process/child.js';
 import { forEachConcurrently } from '../../tools/demo/control-plane.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
 import { median } from '../load/rounds.js';
@@ -11,7 +12,7 @@ import type { Figure, FigureReport } from '../report/report.js';
 import { Caller, type Interface } from './caller.js';
 import { OPERATIONS, placementsPerCell, type Operation } from './workload.js';
 
-const FULL = { small: 1_000, large: 1_000_000, rounds: 5, ms: 400, warmUpMs: 600 };
+const FULL = { small: 1_000, large: 1_000_000, rounds: 5, ms: 400, warmUpMs: 800 };
 const QUICK = { small: 1_000, large: 10_000, rounds: 1, ms: 300, warmUpMs: 300 };
 const INTERFACES: readonly Interface[] = ['client', 'buses', 'proxy', 'fetch', 'http', 'go'];
 const outstanding = 64;
@@ -90,6 +91,7 @@ function withTarget(
   return PlacementCluster.run({ ...options, ...where, members: 3 }, async (cluster) => {
     const startedAt = performance.now();
     await fill(cluster, placements);
+    await Promise.all(httpUrlsOf(cluster.servers).map(buildListIndex));
     const seconds = Math.round((performance.now() - startedAt) / 1_000);
     console.log(`  wrote ${placements} placements in ${seconds} s`);
     await work({ size, placements, servers: cluster.servers, next: { read: 0, move: 0 } });
@@ -109,6 +111,21 @@ async function fill({ client, servers }: PlacementCluster, placements: number): 
     return client.batch(steps, { brief: true });
   });
   await servers.settled?.();
+}
+
+const httpUrlsOf = ({ nodes }: MetadServers): string[] =>
+  nodes.map(({ options }) => `http://127.0.0.1:${options.httpPort}`);
+
+/** A node begins to build its index at the first list, and reads the table until the index is complete. */
+async function buildListIndex(url: string): Promise<void> {
+  const headers = { 'content-type': 'application/json' };
+  const list = { method: 'POST', headers, body: '{"params":{"cell":"cell-0"}}' };
+  const isBuilt = async (): Promise<boolean> => {
+    await (await fetch(`${url}/api/v1/queries/prod/ListPlacements`, list)).text();
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    return /^metad_list_index_pages_total\S* [1-9]/m.test(metrics);
+  };
+  await eventually(`the list index of ${url}`, isBuilt, 120_000);
 }
 
 /** The sides take turns in alternating order. Each share relates a rate to the first side's in the same round. */
@@ -146,7 +163,7 @@ async function measure(
 ): Promise<Sample> {
   const { servers, placements, next } = target;
   const counter = operation === 'lookup' || operation === 'list' ? 'read' : 'move';
-  const httpUrls = servers.nodes.map(({ options }) => `http://127.0.0.1:${options.httpPort}`);
+  const httpUrls = httpUrlsOf(servers);
   const round = { natsUrl: servers.natsUrl, httpUrls, operation, placements, ms };
   const startCpu = (pids: readonly number[]): (() => number) => {
     const before = totalCpuSeconds(pids);
