@@ -12,7 +12,8 @@ import type { Figure, FigureReport } from '../report/report.js';
 import { Caller, type Interface } from './caller.js';
 import { OPERATIONS, placementsPerCell, type Operation } from './workload.js';
 
-const FULL = { small: 1_000, large: 1_000_000, rounds: 5, ms: 400, warmUpMs: 800 };
+/** The large cluster's placements and cells just fit into the default quota of a million records. */
+const FULL = { small: 1_000, large: 990_000, rounds: 5, ms: 400, warmUpMs: 800 };
 const QUICK = { small: 1_000, large: 10_000, rounds: 1, ms: 300, warmUpMs: 300 };
 const INTERFACES: readonly Interface[] = ['client', 'buses', 'proxy', 'fetch', 'http', 'go'];
 const outstanding = 64;
