@@ -524,6 +524,50 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
+    what: 'interfaces',
+    group: 'reads',
+    title: 'Interfaces',
+    method:
+      "Two clusters with tables hold 1,000 and 990,000 of the README's placements in a gathered namespace, with 100 in " +
+      'each cell, so the larger has a million records. A list reads 50 tenants of a cell, a write moves a tenant, and a transaction moves two. Each interface ' +
+      'has its own process with the default options, keeps 64 calls outstanding, and checks every reply. Requests over ' +
+      'HTTP go to the three nodes in turn, without TLS or a token. The interfaces and clusters take turns in five rounds of 0.4 s. ' +
+      "The first table gives each rate as a share of the Node client's rate with 1,000 records in the same round. " +
+      'Such short rounds vary widely, so treat differences of less than a half as noise.',
+    grid: {
+      subjects: [
+        ['client', 'Node client'],
+        ['buses', "Nest's buses"],
+        ['proxy', '`ClientProxy`'],
+        ['fetch', 'HTTP with `fetch`'],
+        ['http', 'HTTP with `node:http`'],
+        ['go', 'Go'],
+      ],
+      figures: [
+        ['lookup, small, share', 'Lookup, 1,000'],
+        ['lookup, large, share', 'Lookup, million'],
+        ['list, small, share', 'List, 1,000'],
+        ['list, large, share', 'List, million'],
+        ['write, small, share', 'Write, 1,000'],
+        ['write, large, share', 'Write, million'],
+        ['transaction, small, share', 'Transaction, 1,000'],
+        ['transaction, large, share', 'Transaction, million'],
+      ],
+    },
+    figures: [
+      ['client: lookup, small', "The Node client's lookups with 1,000 records", 'per second'],
+      ['client: list, small', 'Its lists', 'per second'],
+      ['client: write, small', 'Its writes', 'per second'],
+      ['client: transaction, small', 'Its transactions', 'per second'],
+      [
+        'fetch: lookup, small, CPU of the caller',
+        "The caller's CPU time for a lookup with `fetch`",
+        'µs',
+      ],
+      ['http: lookup, small, CPU of the caller', 'The same with `node:http`', 'µs'],
+    ],
+  },
+  {
     what: 'cache-failover',
     group: 'reads',
     title: 'Failover of caches',
