@@ -10,12 +10,13 @@ import { ReplacedViews1790000000140 } from './1790000000140-replaced-views.js';
 import { WholeLists1790000000141 } from './1790000000141-whole-lists.js';
 import { RoundTrips1790000000142 } from './1790000000142-round-trips.js';
 import { SnapshotCheck1790000000150 } from './1790000000150-snapshot-check.js';
+import { ReadersOfAllViews1790000000151 } from './1790000000151-readers-of-all-views.js';
 
 /**
  * The schema migrations, oldest first. They only run forward, and a released one never changes.
  *
  * During an upgrade, nodes of two releases share a schema, and they may be downgraded until the
- * feature level is raised. A migration therefore only adds tables, optional columns, indexes and
+ * feature level is raised. A migration therefore only adds tables, optional columns, indexes, types and
  * functions. Obsolete objects are removed by a later release from which no downgrade is needed.
  * Such a migration inserts its own name and its metad version into `schema_needs`, and releases
  * that do not know the migration then reject the schema.
@@ -33,4 +34,5 @@ export const MIGRATIONS = [
   WholeLists1790000000141,
   RoundTrips1790000000142,
   SnapshotCheck1790000000150,
+  ReadersOfAllViews1790000000151,
 ] as const;

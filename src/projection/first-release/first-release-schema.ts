@@ -51,8 +51,6 @@ export interface SchemaReplacement {
   readonly movedTo: string;
   /** Users' views that still read the old tables, which no longer change. */
   readonly staleViews: readonly string[];
-  /** Roles that could read the old `checkpoint` view and may not read the new one. */
-  readonly rolesWithoutCheckpoint: readonly string[];
 }
 
 const select = async <R extends object>(
@@ -103,10 +101,10 @@ export async function replaceFirstReleaseSchema(
     );
   }
   await createTables();
-  const rolesWithoutCheckpoint = await copyReadPrivileges(session, oids);
+  await copyReadPrivileges(session, oids);
   const staleViews: string[] = [];
   for (const view of dependents) if (!(await redirect(session, view))) staleViews.push(view.name);
-  return { movedTo, staleViews, rolesWithoutCheckpoint };
+  return { movedTo, staleViews };
 }
 
 /** Returns the schema to which the tables move. `number` counts from 1 while names are taken. */
@@ -195,16 +193,10 @@ async function redirect(session: SqlSession, { redefinition }: DependentView): P
 }
 
 /**
- * Grants SELECT on each new relation to the roles that could read its predecessor.
- *
- * A role that may read `checkpoint` is given all views by the SQL function `share_views`. The
- * privilege on `checkpoint` is therefore copied only for roles that could read all views. Returns
- * the other roles that had this privilege.
+ * Grants SELECT on each new relation to the roles that could read its predecessor. A role that could
+ * read all views also gets the views that have no predecessor, as after `let_read`.
  */
-async function copyReadPrivileges(
-  session: SqlSession,
-  oids: readonly string[],
-): Promise<readonly string[]> {
+async function copyReadPrivileges(session: SqlSession, oids: readonly string[]): Promise<void> {
   const readers = await select<{ grantee: string; names: string[] }>(
     session,
     `SELECT ${GRANTEE} AS grantee, array_agg(DISTINCT relname::text) AS names
@@ -214,15 +206,13 @@ async function copyReadPrivileges(
     oids,
     VERSIONED_TABLE_PATTERN,
   );
-  const withoutCheckpoint: string[] = [];
   for (const { grantee, names } of readers) {
-    const mayReadAll = PROJECTION_VIEWS.every((view) => names.includes(view));
     for (const name of names) {
       const successor = quoteIdentifier(name === RENAMED_VIEW ? 'instance' : name);
-      if (name === 'checkpoint' && !mayReadAll) withoutCheckpoint.push(grantee);
-      else await session.run({ text: `GRANT SELECT ON ${successor} TO ${grantee}` });
+      await session.run({ text: `GRANT SELECT ON ${successor} TO ${grantee}` });
     }
+    if (PROJECTION_VIEWS.every((view) => names.includes(view)))
+      await session.run({ text: `GRANT USAGE ON DOMAIN "all views" TO ${grantee}` });
   }
   await session.run({ text: 'SELECT share_views()' });
-  return withoutCheckpoint;
 }

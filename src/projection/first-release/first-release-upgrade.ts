@@ -25,7 +25,7 @@ export async function upgradeFirstReleaseSchema(
 }
 
 function describeReplacement(schema: string, replacement: SchemaReplacement): string[] {
-  const { movedTo, staleViews, rolesWithoutCheckpoint } = replacement;
+  const { movedTo, staleViews } = replacement;
   const warnings = [
     `moved the tables of release 0.1, including its audit, from schema ${schema} to ` +
       `${movedTo}; the tables in ${schema} are being filled from the log`,
@@ -34,12 +34,6 @@ function describeReplacement(schema: string, replacement: SchemaReplacement): st
     warnings.push(
       `these views still read the tables in ${movedTo}, which no longer change, and must be ` +
         `created again: ${staleViews.join(', ')}`,
-    );
-  }
-  if (rolesWithoutCheckpoint.length > 0) {
-    warnings.push(
-      `these roles cannot read ${schema}.checkpoint or call wait_for until you call ` +
-        `${schema}.let_read, which grants all views: ${rolesWithoutCheckpoint.join(', ')}`,
     );
   }
   return warnings;

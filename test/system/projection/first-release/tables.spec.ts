@@ -126,8 +126,7 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
       return rows.map(({ name }) => name);
     };
     expect(await readable(fullReader)).toEqual([...VIEWS, 'checkpoint']);
-    expect(await readable(narrowReader)).toEqual(['resource']);
-    expect(node.text).toContain(`grants all views: ${narrowReader}`);
+    expect(await readable(narrowReader)).toEqual(['resource', 'checkpoint']);
   });
 
   it("redirects users' views, and names those that it cannot redirect", async () => {

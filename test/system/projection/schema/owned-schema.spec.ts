@@ -117,6 +117,51 @@ describe('a schema that its owner created from the output of `metad schema print
     await expect(letRead(`'{resource}'`)).rejects.toThrow('may already read all views');
   });
 
+  describe('and a role that may read `checkpoint`', () => {
+    async function mayReadLaterView(node: ProjectedNode, view = 'later') {
+      await node.sql(`CREATE VIEW ${view} AS SELECT 1; SELECT share_views()`);
+      const [{ may }] = await node.sql(
+        `SELECT has_table_privilege('reporting', '${view}', 'SELECT') AS may`,
+      );
+      return may;
+    }
+
+    it('shares no other view, unless `let_read` has asked for that', async () => {
+      const node = begin(ofRole(), await printed());
+      await node.settled();
+      await node.sql('GRANT SELECT ON checkpoint TO reporting');
+      await node.sql(`SELECT let_read('reporting', ARRAY['resource'])`);
+      expect(await mayReadLaterView(node, 'first')).toBe(false);
+      await node.sql(`SELECT let_read('reporting')`);
+      expect(await mayReadLaterView(node, 'second')).toBe(true);
+      await node.sql(`REVOKE ALL ON ALL TABLES IN SCHEMA ${node.schema} FROM reporting`);
+      expect(await mayReadLaterView(node, 'third')).toBe(false);
+    });
+
+    it('shares no view because of default privileges on types', async () => {
+      await execute(postgres.url, 'ALTER DEFAULT PRIVILEGES GRANT USAGE ON TYPES TO reporting');
+      const node = begin(ofRole(), await printed());
+      await execute(postgres.url, 'ALTER DEFAULT PRIVILEGES REVOKE USAGE ON TYPES FROM reporting');
+      await node.settled();
+      await node.sql('GRANT SELECT ON checkpoint TO reporting');
+      expect(await mayReadLaterView(node)).toBe(false);
+    });
+
+    it('keeps sharing all views with a role that `let_read` of 0.10 has served', async () => {
+      const schema = await printed();
+      await execute(
+        postgres.url,
+        `SET search_path = ${schema}; GRANT SELECT ON checkpoint TO reporting; DROP DOMAIN "all views";
+          DELETE FROM schema_migration WHERE timestamp = 1790000000151`,
+      );
+      const options = { schema, role: 'metad_node', upgrade: true };
+      await execute(postgres.url, await generateSchemaSetupScript(allDefinitions(), options));
+      const node = begin(ofRole(), schema);
+      await node.settled();
+      expect(await mayReadLaterView(node)).toBe(true);
+    });
+  });
+
   it('answers `is_whole` for a view that the owner of the function may not read', async () => {
     const node = begin(ofRole(), await printed());
     await node.settled();
