@@ -1,13 +1,12 @@
 import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
+import { TimeSlicer } from '@metad/projection';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
 import { PositionCompacted } from './event-source.js';
 import type { LogReplayStateMachine, LogReplayDependencies, RecordScope } from './replay-ports.js';
 
 const READ_BYTES = 256 * 1024;
-/** A command needs several turns of the event loop, and waits for one slice of a replay in each. */
-const SLICE_MS = 1;
 
 /** The records of a partition at one log index. */
 export interface ReplayedPartitionRecords {
@@ -34,7 +33,7 @@ export class PartitionLogReplay {
    */
   private out: AppliedEntry[] | null = null;
   private readonly machine: LogReplayStateMachine;
-  private sliceStart: number;
+  private readonly slices: TimeSlicer;
   /** The Raft term and timestamp of the last applied entry. */
   private last: { readonly term: Term; readonly time: LogTime } = {
     term: asRaftTerm(0),
@@ -49,7 +48,7 @@ export class PartitionLogReplay {
       this.last = entry;
       this.out?.push(entry);
     });
-    this.sliceStart = ports.monotonic();
+    this.slices = new TimeSlicer(ports);
   }
 
   /**
@@ -153,14 +152,7 @@ export class PartitionLogReplay {
   }
 
   private yieldIfDue(): Promise<void> | undefined {
-    return this.ports.monotonic() - this.sliceStart > SLICE_MS
-      ? this.yieldToEventLoop()
-      : undefined;
-  }
-
-  private async yieldToEventLoop(): Promise<void> {
-    await new Promise(setImmediate);
-    this.sliceStart = this.ports.monotonic();
+    return this.slices.isOver ? this.slices.next() : undefined;
   }
 }
 

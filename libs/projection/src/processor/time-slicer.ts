@@ -1,32 +1,35 @@
 import type { Clock } from '@metad/foundation';
 
-/**
- * How long work may run before it yields the event loop. A command needs several turns of the loop,
- * and waits for one slice in each.
- */
-const defaultSliceMs = 1;
+/** A command needs several turns of the event loop, and waits for one slice in each. */
+const defaultSliceMsMin = 1;
+const sliceMsMax = 4;
 
 /**
  * Splits long work into time slices and yields the event loop between them, so that Raft is not
  * delayed. The caller checks `isOver` between small steps and awaits `next` when it is true.
+ *
+ * A slice lasts half as long as the other work of the previous turn. Slices are therefore short on a
+ * quiet node, while on a saturated node a job keeps enough time to catch up with the log.
  */
 export class TimeSlicer {
-  private began: number;
+  private endsAt: number;
 
   constructor(
     private readonly clock: Pick<Clock, 'monotonic'>,
-    private readonly sliceMs = defaultSliceMs,
+    private readonly sliceMsMin = defaultSliceMsMin,
   ) {
-    this.began = clock.monotonic();
+    this.endsAt = clock.monotonic() + sliceMsMin;
   }
 
   get isOver(): boolean {
-    return this.clock.monotonic() - this.began > this.sliceMs;
+    return this.clock.monotonic() > this.endsAt;
   }
 
   /** Yields to the event loop and then starts the next time slice. */
   async next(): Promise<void> {
+    const yieldedAt = this.clock.monotonic();
     await new Promise(setImmediate);
-    this.began = this.clock.monotonic();
+    const now = this.clock.monotonic();
+    this.endsAt = now + Math.max(this.sliceMsMin, Math.min((now - yieldedAt) / 2, sliceMsMax));
   }
 }
