@@ -21,6 +21,7 @@ type Size = Record<'placements' | 'moves', number>;
 type Pair = Readonly<Record<'this build' | 'release', PlacementCluster>>;
 /** What one run of a job has measured, by the name and unit of each figure. */
 type Sample = readonly Figure[];
+type Round = Readonly<Record<keyof Pair, Sample>>;
 
 /** Times the default rebuilds on two clusters in turn, one of this build and one of the last release. */
 export async function rebuildBesideRelease(options: VersusOptions): Promise<FigureReport> {
@@ -28,22 +29,28 @@ export async function rebuildBesideRelease(options: VersusOptions): Promise<Figu
   const size = options.quick ? QUICK : FULL;
   const { rounds = size.rounds } = options;
   const { baseline } = await buildsToCompare(release);
-  const withPair = (name: string, logSize: Size, job: Job): Promise<Figure[]> => {
+  let pairs = 0;
+  const withPair = <T>(logSize: Size, work: (pair: Pair) => Promise<T>): Promise<T> => {
+    pairs += 1;
     const settings = (place: number) => {
-      const directory = ensureFolder(options, `${name}-${place}`);
+      const directory = ensureFolder(options, `pair-${pairs}-${place}`);
       return { ...options, members: 1, place, directory };
     };
     return PlacementCluster.run(settings(0), (ours) =>
       PlacementCluster.run({ ...settings(1), build: baseline }, async (theirs) => {
         await Promise.all([ours, theirs].map((cluster) => fill(cluster, logSize)));
-        return compare({ 'this build': ours, release: theirs }, name, job, rounds);
+        return work({ 'this build': ours, release: theirs });
       }),
     );
   };
-  const rows = [
-    ...(await withPair('probed', size, rebuildBesideProbes)),
-    ...(await withPair('saturated', SATURATED, rebuildUnderSaturation)),
-  ];
+  // Saturation lengthens the log, most of all for the slower build, so each round gets new clusters.
+  const saturated = await compare('saturated', rounds, (projection) =>
+    withPair(SATURATED, (pair) => runRound(pair, projection, rebuildUnderSaturation)),
+  );
+  const probed = await withPair(size, (pair) =>
+    compare('probed', rounds, (projection) => runRound(pair, projection, rebuildBesideProbes)),
+  );
+  const rows = [...probed, ...saturated];
   const note = `${size.placements} placements, ${size.moves} moves, one node; medians of ${rounds} pairs with ${release}`;
   return { what: 'rebuild-release', machine: describeMachine(), note, rows };
 }
@@ -55,18 +62,29 @@ async function fill(cluster: PlacementCluster, { placements, moves }: Size): Pro
 
 type Job = (cluster: PlacementCluster, projection: string) => Promise<Sample>;
 
-async function compare(pair: Pair, load: string, job: Job, rounds: number): Promise<Figure[]> {
+async function runRound(pair: Pair, projection: string, job: Job): Promise<Round> {
+  const run = async (side: keyof Pair): Promise<Sample> => {
+    const sample = await job(pair[side], projection);
+    const figures = sample.map(({ name, value, unit }) => `${name} ${value} ${unit}`);
+    console.log(`  ${projection}, ${side}: ${figures.join(', ')}`);
+    await pair[side].servers.settled?.();
+    return sample;
+  };
+  return { 'this build': await run('this build'), release: await run('release') };
+}
+
+async function compare(
+  load: string,
+  rounds: number,
+  measure: (projection: string) => Promise<Round>,
+): Promise<Figure[]> {
   const rows: Figure[] = [];
   for (const projection of PROJECTIONS) {
     const samples: Record<keyof Pair, Sample[]> = { 'this build': [], release: [] };
-    for (let round = 0; round < rounds; round += 1) {
-      for (const side of ['this build', 'release'] as const) {
-        const sample = await job(pair[side], projection);
-        const figures = sample.map(({ name, value, unit }) => `${name} ${value} ${unit}`);
-        console.log(`  ${load} ${projection}, ${side}: ${figures.join(', ')}`);
-        samples[side].push(sample);
-        await pair[side].servers.settled?.();
-      }
+    for (let count = 0; count < rounds; count += 1) {
+      const round = await measure(projection);
+      samples['this build'].push(round['this build']);
+      samples.release.push(round.release);
     }
     for (const [side, all] of Object.entries(samples)) {
       for (const [at, { name, unit }] of (all[0] ?? []).entries()) {
