@@ -16,6 +16,8 @@ const SATURATED = { placements: 10_000, moves: 20_000 };
 const PROJECTIONS = ['placement', 'history'];
 const probeIntervalMs = 10;
 const saturatingCallers = 256;
+/** The writes then end, so that a job that cannot catch up with them ends too. */
+const saturationSecondsMax = 60;
 
 type Size = Record<'placements' | 'moves', number>;
 type Pair = Readonly<Record<'this build' | 'release', PlacementCluster>>;
@@ -144,11 +146,13 @@ async function rebuildUnderSaturation(
   projection: string,
 ): Promise<Sample> {
   let moves = 0;
+  const endsAt = performance.now() + saturationSecondsMax * 1_000;
   const time = await timeRebuild(cluster, projection, (isRunning) => {
     const call = async (): Promise<void> => {
-      for (; isRunning(); moves += 1) await cluster.move();
+      for (; isRunning() && performance.now() < endsAt; moves += 1) await cluster.move();
     };
     return Promise.all(Array.from({ length: saturatingCallers }, call));
   });
-  return [time, { name: 'writes', unit: 'per second', value: Math.round(moves / time.value) }];
+  const value = Math.round(moves / Math.min(time.value, saturationSecondsMax));
+  return [time, { name: 'writes', unit: 'per second', value }];
 }

@@ -825,7 +825,7 @@ export const SECTIONS: readonly Section[] = [
     method:
       'One node of each build has 300,000 placements and 600,000 moves, and they take turns with the default rebuilds. ' +
       'A client meanwhile sends a lookup and a move every 10 ms. Under saturation, the log begins with 10,000 placements and ' +
-      '20,000 moves, and 256 moves are outstanding. The figures are medians of three pairs.',
+      '20,000 moves, and 256 moves are outstanding for at most a minute. The figures are medians of three pairs.',
     grid: {
       subjects: ['placement', 'history'].flatMap((table): NameAndLabel[] => [
         [`probed ${table}, this build`, `\`${table}\``],
