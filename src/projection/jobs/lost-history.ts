@@ -58,7 +58,11 @@ export async function countLostHistoryRows(
       const unequal = checksums.findUnequal(database, before.name, all, () => throttle.turn());
       for await (const span of unequal) {
         const values = [partition, span.after, span.to, HISTORY_START_EVENT_TYPE];
-        const { rows } = await database.run<{ readonly count: number }>({ text, values });
+        const { rows } = await database.transaction(async (session) => {
+          // The statistics lack the newest rows, so the planner would choose a loop that takes quadratic time.
+          await session.run({ text: 'SET LOCAL enable_nestloop = off' });
+          return session.run<{ readonly count: number }>({ text, values });
+        });
         count += rows[0]?.count ?? 0;
       }
     }

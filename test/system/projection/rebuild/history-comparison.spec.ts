@@ -1,7 +1,9 @@
 // @covers libs/projection/src/rebuild libs/projection/src/postgres src/projection/jobs
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { Client } from 'pg';
 import { asPartitionId } from '@metad/foundation';
 import { RangeChecksums } from '@metad/projection';
+import { countLostHistoryRows } from '../../../../src/projection/jobs/lost-history.js';
 import { OwnPglite } from '../../../fixtures/own-pglite.js';
 import { assigned } from '../../../fixtures/projection/applied-log.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';
@@ -88,6 +90,48 @@ describe.each([
         [20_000, 21_000],
       ]);
     });
+  });
+
+  it('counts the lost rows in linear time although the statistics lack them', async () => {
+    const client = new Client({ connectionString: database.url });
+    await client.connect();
+    const key = ['valid_from_index', 'step', 'kind', 'namespace', 'record_id'];
+    const fill = (from, to) => `INSERT INTO live SELECT 1, n, 0, 'k', 'ns', n, 'Changed', 1
+      FROM generate_series(${from}, ${to}) n`;
+    await client.query(`CREATE TEMPORARY TABLE live (partition int, valid_from_index bigint, step int,
+        kind text, namespace text, record_id text, type text, version bigint,
+        PRIMARY KEY (partition, ${key}));
+      CREATE TEMPORARY TABLE built (LIKE live INCLUDING ALL);
+      CREATE TEMPORARY TABLE erasure__log (partition int, index bigint, namespace text, kind text, record_key text);
+      ${fill(-40_000, 0)}; INSERT INTO built TABLE live; ANALYZE live, built;
+      ${fill(1, 300)}; INSERT INTO built SELECT * FROM live WHERE valid_from_index > 2`);
+    let comparisons = 0;
+    const session = {
+      run: async ({ text, values }) => {
+        if (text.startsWith('SELECT')) {
+          const { rows } = await client.query(`EXPLAIN ANALYZE ${text}`, values);
+          for (const [, count] of JSON.stringify(rows).matchAll(/Removed by Join Filter: (\d+)/g))
+            comparisons += Number(count);
+        }
+        return client.query(text, values);
+      },
+      transaction: async (work) => {
+        await client.query('BEGIN');
+        return work(session).finally(() => client.query('COMMIT'));
+      },
+    };
+    const shape = { columns: key.map((name) => ({ name })), keyColumns: key.length };
+    const lost = await countLostHistoryRows(
+      session,
+      { name: 'history', tables: [{ name: 'live' }] },
+      { tables: [{ name: 'built', shape }], cursors: [{ partition: one, index: 300 }] },
+      'log',
+      null,
+      () => 0,
+      { findUnequal: (_session, _table, span) => [span] },
+    ).finally(() => client.query('DISCARD TEMPORARY').finally(() => client.end()));
+    expect(lost).toBe(2);
+    expect(comparisons).toBeLessThan(300);
   });
 
   describe('a rebuild of the history', () => {
