@@ -34,8 +34,8 @@ export interface HistoryTrimmerDependencies {
   deriveStartRow(lastRow: Row): Row | null;
 }
 
-/** Number of log indexes whose records one statement lists. */
-const indexesPerStatement = 20_000;
+/** One statement lists the records of this many rows, and of the rest of the last row's log entry. */
+const rowsPerStatement = 20_000;
 /** Maximum number of records that one transaction looks up. */
 const recordsMax = 2_000;
 
@@ -172,13 +172,19 @@ export class HistoryTrimmer {
   private async replaceChanged(trim: Trim, after: LogIndex, base: Base | null): Promise<void> {
     const { table, partition, horizon } = trim;
     const [index, , kind, namespace, id] = table.shape.columns.map((c) => quoteIdentifier(c.name));
-    const text = `SELECT DISTINCT ${kind} AS kind, ${namespace} AS namespace, ${id} AS key
-      FROM ${quoteIdentifier(table.name)} WHERE partition = $1 AND ${index} > $2 AND ${index} <= $3`;
+    const { database } = this.ports;
+    const inRange = `FROM ${quoteIdentifier(table.name)} WHERE partition = $1 AND ${index} > $2 AND ${index} <= $3`;
+    const findEnd = `SELECT ${index}::float8 AS last ${inRange} ORDER BY ${index} OFFSET ${rowsPerStatement} LIMIT 1`;
+    const text = `SELECT DISTINCT ${kind} AS kind, ${namespace} AS namespace, ${id} AS key ${inRange}`;
     // A start row can appear in a later range of indexes than the rows that it has replaced.
     const started = new Set<string>();
-    for (let from: number = after; from < horizon; from += indexesPerStatement) {
-      const values = [partition, from, Math.min(from + indexesPerStatement, horizon)];
-      const { rows } = await this.ports.database.run<RecordName>({ text, values });
+    for (let from: number = after, to: number; from < horizon; from = to) {
+      const end = await database.run<{ readonly last: number }>({
+        text: findEnd,
+        values: [partition, from, horizon],
+      });
+      to = end.rows[0]?.last ?? horizon;
+      const { rows } = await database.run<RecordName>({ text, values: [partition, from, to] });
       const records = rows.map(identityOfRecord).filter((one) => !started.has(identityKey(one)));
       await this.replaceRecords(trim, records);
       for (const key of records.map(identityKey)) if (base?.has(key) === true) started.add(key);
