@@ -1,6 +1,7 @@
 // @covers libs/projection/src/rebuild
-import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId, seededRandom } from '@metad/foundation';
+import { PgDatabase } from '@metad/projection';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { assigned, released } from '../../fixtures/projection/applied-log.js';
@@ -139,6 +140,27 @@ describe('trimmed history', () => {
       Array(3).fill({ type: 'HistoryBegins' }),
     );
     await expectRebuildToAgree();
+  });
+
+  it('lists a bounded number of records at a time if few entries have changed many', async () => {
+    begin();
+    for (let entry = 0; entry < 25; entry += 1) {
+      const edits = Array.from({ length: 1_000 }, (_, at) => assigned('t', `r${entry}-${at}`, 'n'));
+      node.log.append(one, ...edits);
+    }
+    node.catchUp();
+    const run = jest.spyOn(PgDatabase.prototype, 'run');
+    await trim(head());
+    const lists = run.mock.results.filter((_, at) =>
+      run.mock.calls[at][0].text.includes('AS key FROM'),
+    );
+    run.mockRestore();
+    const results = await Promise.all(lists.map(({ value }) => value));
+    expect(results.map(({ rows }) => rows.length)).toEqual([21_000, 4_000]);
+    expect(await node.sql('SELECT type, count(*)::integer FROM change GROUP BY 1')).toEqual([
+      { type: 'HistoryBegins', count: 25_000 },
+    ]);
+    await node.proven();
   });
 
   it.each([true, false])('handles the characters that COPY escapes (base: %s)', async (hasBase) => {
