@@ -5,6 +5,8 @@ import { quoteIdentifier } from '../table/statements.js';
 
 /** Number of log indexes that one statement examines, so that it ends within its timeout. */
 export const indexesPerStatement = 20_000;
+/** A log entry can have thousands of rows, so a range of the loaded rows also ends after this many. */
+const defaultRowsMax = 100_000;
 
 /** The rows of one partition whose log index is greater than `after` and at most `to`. */
 export interface IndexSpan {
@@ -21,11 +23,15 @@ export interface IndexSpan {
  */
 export class RangeChecksums {
   private readonly checksums = new Map<string, string | null>();
+  private readonly rangeEnds = new Map<string, number>();
   /** The index in each partition up to which rows are hashed. Later rows may still be written. */
   private readonly ends: ReadonlyMap<PartitionId, number>;
 
   /** Call the constructor when the rebuilt table has been loaded. */
-  constructor(private readonly rebuilt: ProjectionVersion) {
+  constructor(
+    private readonly rebuilt: ProjectionVersion,
+    private readonly rowsMax = defaultRowsMax,
+  ) {
     this.ends = new Map([...rebuilt.cursors].map(([partition, { index }]) => [partition, index]));
   }
 
@@ -45,16 +51,40 @@ export class RangeChecksums {
       await turn();
       const first = Math.floor(after / indexesPerStatement) * indexesPerStatement;
       const isHashed = after < end;
-      const range = {
+      const whole = {
         partition,
         after: first,
         to: Math.min(first + indexesPerStatement, isHashed ? end : Infinity),
       };
+      const range = isHashed ? await this.findPart(session, whole, after + 1) : whole;
       const to = Math.min(range.to, last);
       if (!(isHashed && (await this.isEqual(session, earlier, range))))
         yield { partition, after, to };
       after = to;
     }
+  }
+
+  /** Divides a range by the rows of the rebuilt table, and returns the part that contains `index`. */
+  private async findPart(session: SqlSession, range: IndexSpan, index: number): Promise<IndexSpan> {
+    const key = `${range.partition} ${range.after}`;
+    const to = this.rangeEnds.get(key) ?? (await this.readEndOfPart(session, range));
+    this.rangeEnds.set(key, to);
+    return index <= to ? { ...range, to } : this.findPart(session, { ...range, after: to }, index);
+  }
+
+  private async readEndOfPart(
+    session: SqlSession,
+    { partition, after, to }: IndexSpan,
+  ): Promise<number> {
+    const [table] = this.rebuilt.tables;
+    const index = quoteIdentifier(table?.shape.columns[0]?.name ?? '');
+    const { rows } = await session.run<{ readonly last: number }>({
+      text: `SELECT ${index}::float8 AS last FROM ${quoteIdentifier(table?.name ?? '')}
+        WHERE partition = $1 AND ${index} > $2 AND ${index} <= $3
+        ORDER BY ${index} OFFSET ${this.rowsMax - 1} LIMIT 1`,
+      values: [partition, after, to],
+    });
+    return rows[0]?.last ?? to;
   }
 
   private async isEqual(session: SqlSession, earlier: string, range: IndexSpan): Promise<boolean> {

@@ -83,6 +83,19 @@ describe.each([
       expect(statements).toEqual([]);
     });
 
+    it('divide a range that has many rows', async () => {
+      await sql(`UPDATE earlier SET actor = 'x' WHERE index IN (28000, 28100, 40000, 50000)`);
+      const checksums = new RangeChecksums(rebuilt, 80);
+      const unequal = [
+        [20_000, 28_000],
+        [28_000, 36_000],
+        [36_000, 40_000],
+        [48_000, 50_000],
+      ];
+      expect(await findUnequal(checksums)).toEqual(unequal);
+      expect(await findUnequal(checksums, 30_000)).toEqual([[30_000, 36_000], ...unequal.slice(2)]);
+    });
+
     it('know nothing of a table that lacks a column', async () => {
       await sql('ALTER TABLE earlier DROP reason');
       expect(await findUnequal(new RangeChecksums(rebuilt), 19_000, 21_000)).toEqual([
