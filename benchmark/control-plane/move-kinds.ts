@@ -35,6 +35,13 @@ export const MOVABLE = {
     },
   },
 } as const;
+/** A move changes both indexed fields. */
+export const ZONED = {
+  ...CLUSTER,
+  kind: 'replica',
+  fields: { ...CLUSTER.fields, zone: { type: 'id' } },
+  indexes: ['zone'],
+} as const;
 export const GUARDED = {
   ...CLUSTER,
   kind: 'guarded',

@@ -1,4 +1,3 @@
-import { eventually } from '../../test/cluster/process/child.js';
 import { forEachConcurrently } from '../../tools/demo/control-plane.js';
 import { totalCpuSeconds } from '../load/processor-use.js';
 import { median } from '../load/rounds.js';
@@ -6,6 +5,7 @@ import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
 import type { MetadServers } from '../peers/metad/servers.js';
 import { CannotStart } from '../peers/packages.js';
+import { buildListIndex } from '../projection/build-list-index.js';
 import { PlacementCluster } from '../projection/placement-cluster.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
@@ -92,7 +92,7 @@ function withTarget(
   return PlacementCluster.run({ ...options, ...where, members: 3 }, async (cluster) => {
     const startedAt = performance.now();
     await fill(cluster, placements);
-    await Promise.all(httpUrlsOf(cluster.servers).map(buildListIndex));
+    await buildListIndex(cluster.servers, 'prod', 'ListPlacements', { cell: 'cell-0' });
     const seconds = Math.round((performance.now() - startedAt) / 1_000);
     console.log(`  wrote ${placements} placements in ${seconds} s`);
     await work({ size, placements, servers: cluster.servers, next: { read: 0, move: 0 } });
@@ -116,18 +116,6 @@ async function fill({ client, servers }: PlacementCluster, placements: number): 
 
 const httpUrlsOf = ({ nodes }: MetadServers): string[] =>
   nodes.map(({ options }) => `http://127.0.0.1:${options.httpPort}`);
-
-/** A node begins to build its index at the first list, and reads the table until the index is complete. */
-async function buildListIndex(url: string): Promise<void> {
-  const headers = { 'content-type': 'application/json' };
-  const list = { method: 'POST', headers, body: '{"params":{"cell":"cell-0"}}' };
-  const isBuilt = async (): Promise<boolean> => {
-    await (await fetch(`${url}/api/v1/queries/prod/ListPlacements`, list)).text();
-    const metrics = await (await fetch(`${url}/metrics`)).text();
-    return /^metad_list_index_pages_total\S* [1-9]/m.test(metrics);
-  };
-  await eventually(`the list index of ${url}`, isBuilt, 120_000);
-}
 
 /** The sides take turns in alternating order. Each share relates a rate to the first side's in the same round. */
 async function compare(

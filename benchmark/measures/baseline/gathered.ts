@@ -1,9 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { MetadClient } from '@metad/client';
 import { loadKeyHashFunction } from '@metad/contract';
-import { CELL, cells, MOVABLE } from '../../control-plane/move-kinds.js';
+import { CELL, cells, MOVABLE, ZONED } from '../../control-plane/move-kinds.js';
 import { createCells, measureRate, outstanding } from '../../control-plane/moves.js';
 import { namespace } from '../../peers/metad/records.js';
+import { buildListIndex } from '../../projection/build-list-index.js';
 import { forEachConcurrently } from '../../../tools/demo/control-plane.js';
 import { planLoads } from '../transactions.js';
 import type { VersusOptions } from '../versus.js';
@@ -50,12 +51,15 @@ export async function compareTransactions(
   });
 }
 
-/** Compares the rates of moves, as puts and as a declared command. This build's client sends them to both clusters. */
+/**
+ * Compares the rates of moves: as puts, as a declared command, and as puts of a kind of which this build
+ * keeps two indexes in memory. This build's client sends them to both clusters.
+ */
 export function compareMoves(builds: Builds, options: VersusOptions): Promise<string[]> {
   const names = Array.from({ length: options.quick ? 1_000 : 10_000 }, (_, at) => `r${at}`);
   return ClusterPair.use(builds, { ...options, isGathered: true }, async (pair) => {
     const movers = new Map<Side, Mover>();
-    const compare = (name: string, way: 'put' | 'command'): Promise<string> =>
+    const compare = (name: string, way: 'put' | 'command' | 'putZoned'): Promise<string> =>
       pair.compare({
         name,
         ...rateComparison(options),
@@ -75,11 +79,18 @@ export function compareMoves(builds: Builds, options: VersusOptions): Promise<st
         const client = await MetadClient.connect({ servers, namespace, timeoutMs: 60_000 });
         const mover = new Mover(client, names);
         movers.set(side, mover);
-        for (const written of [CELL, MOVABLE]) await client.admin('kind.apply', { written });
+        for (const written of [CELL, MOVABLE, ZONED]) await client.admin('kind.apply', { written });
         await createCells(client);
         await forEachConcurrently(names, outstanding.metad, () => mover.put());
+        await forEachConcurrently(names, outstanding.metad, () => mover.putZoned());
+        for (const params of side.label === 'current' ? [{ cell: 'c0' }, { zone: 'z0' }] : [])
+          await buildListIndex(side.servers, namespace, 'ListReplicas', params);
       }
-      return [await compare('moves', 'put'), await compare('declared moves', 'command')];
+      return [
+        await compare('moves', 'put'),
+        await compare('declared moves', 'command'),
+        await compare('moves with two list indexes', 'putZoned'),
+      ];
     } finally {
       for (const { client } of movers.values()) await client.close();
     }
@@ -99,6 +110,12 @@ class Mover {
   put(): Promise<unknown> {
     const { name, cell } = this.next();
     return this.client.command('PutCluster', { name, cell, brokers: 3 }, { brief: true });
+  }
+
+  putZoned(): Promise<unknown> {
+    const { name, cell } = this.next();
+    const data = { name, cell, zone: `z${cell.slice(1)}`, brokers: 3 };
+    return this.client.command('PutReplica', data, { brief: true });
   }
 
   command(): Promise<unknown> {
