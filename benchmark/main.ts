@@ -60,15 +60,17 @@ import { README_TABLE } from './report/headlines.js';
 import { printFigures, printReport } from './report/print.js';
 import type { FigureReport, Report } from './report/report.js';
 import { saveReport } from './report/save.js';
-import { argumentsOf } from './report/saved-results.js';
+import { argumentsOf, COMPARISON } from './report/saved-results.js';
+import { SECTIONS } from './report/sections.js';
 import { writePages } from './report/write-pages.js';
 
 const usage = `usage: npm run bench -- <what> [options]
+A full run saves its result if docs/benchmarks.md shows that benchmark.
   projection | failover | idle | growth
   rebuild                 metactl's rebuilds and verifications of a real log, beside PostgreSQL's copies
   rebuild release         rebuilds of 300,000 placements and their history, in turn with the last release
   rebuild age             the jobs with --current after 300,000 and 900,000 moves
-  rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions; N is not saved
+  rebuild load[-N]        rebuilds under full write load, with 8 and 1,024 partitions, or with N
   read-model [part]       a read model's rebuild beside subscriptions and a watch, and waitFor (rates);
                           a build of 300,000 rows (large); a single part is not saved
   partitions [release]    writes with 1,024 partitions compared with 8; a release's are not saved
@@ -77,7 +79,7 @@ const usage = `usage: npm run bench -- <what> [options]
   cut-link                slow calls while the link between two of three zones is cut
   cache-failover          time until 100 caches are current after a node is killed or frozen
   cache-loading [part]    caches that load placements; the parts are one (Node, Go and etcd), million,
-                          fifty and failover; a single part is not saved
+                          fifty and failover
   fleet [part,...]        CPU time per change for 200 and 1,000 readers (metad, etcd, jetstream,
                           subject), the wait for readers (wait) and a start from an old file (file);
                           selected parts are not saved
@@ -101,7 +103,7 @@ const usage = `usage: npm run bench -- <what> [options]
   kind-change [n,...]     a change to a kind of 100,000 and 1,000,000 records, beside other writes;
                           without sizes, also idle-jobs
   idle-jobs [job,...]     change, bucket, remove, cascade and rotation on an idle cluster, beside a
-                          client's batches; only kind-change saves these figures
+                          client's batches
   reconciler              the delay of a reconciler's calls, its initial pass and its restart
   example [folder]        the example control plane on a trace, beside PostgreSQL, and under kills
   transactions            transactions in both layouts, compared with writes and with etcd's Txn
@@ -119,8 +121,7 @@ const usage = `usage: npm run bench -- <what> [options]
                           a call to each at once, and the log entries of an idle back end
   isolation               a quiet customer's wait for its row beside a flood, and beside 20 parked customers
   overload [operation]    200, 2,000 and 20,000 callers, with this client and that of 0.6; the
-                          operations are writes, transactions, lookups, lists and snapshots;
-                          a single operation is not saved
+                          operations are writes, transactions, lookups, lists and snapshots
   coordination            handover of locks and shards, and lock throughput compared with etcd
   versus all              one workload on metad without and with tables, on etcd, ZooKeeper and
                           JetStream KV, in alternating rounds, with the other systems paused
@@ -130,9 +131,8 @@ const usage = `usage: npm run bench -- <what> [options]
   baseline <release>      this build against a release such as 0.3, in alternating rounds; it also
                           accepts a commit, a built checkout or its dist/src/main.js
   instructions [path]     machine instructions per write, counted by Valgrind; the paths are apply,
-                          leader and rows, and the first two with -transactions or -moves appended;
-                          nothing is saved
-  consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions; nothing is saved
+                          leader and rows, and the first two with -transactions or -moves appended
+  consensus               Raft and its log without the service: 8, 1,024 and 10,000 partitions
   profile [outstanding]   a CPU profile of the metad nodes under commands
   profile-reads [outstanding]  the same under linearizable reads
   page                    regenerate the figures in the README and docs/benchmarks.md
@@ -151,8 +151,7 @@ type Measure = (options: VersusOptions, argument: string) => Promise<Report | Fi
 
 const MEASURES: Readonly<Record<string, Measure>> = {
   'cache-failover': cacheFailover,
-  'cache-loading': (options, part) =>
-    part ? nothing(cacheLoading(options, part).then(printFigures)) : cacheLoading(options, part),
+  'cache-loading': cacheLoading,
   fleet: (options, parts) =>
     parts ? nothing(fleet(options, parts).then(printFigures)) : fleet(options, parts),
   bucket,
@@ -161,8 +160,8 @@ const MEASURES: Readonly<Record<string, Measure>> = {
     release
       ? nothing(idleBoundedCaches(options, release).then(printFigures))
       : idleBoundedCaches(options, release),
-  instructions: (options, path) => nothing(instructions(options, path).then(printFigures)),
-  consensus: (options) => nothing(consensus(options).then(printFigures)),
+  instructions,
+  consensus,
   projection,
   lists,
   'placement-lists': placementLists,
@@ -171,7 +170,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   selectors,
   rebuild: (options, load) => {
     const count = /^load-(\d+)$/.exec(load)?.[1];
-    if (count) return nothing(rebuildUnderLoad(options, Number(count)).then(printFigures));
+    if (count) return rebuildUnderLoad(options, Number(count));
     if (load === 'age') return rebuildAsLogGrows(options);
     if (load === 'load') return rebuildUnderLoad(options, null);
     if (load === 'release') return rebuildBesideRelease(options);
@@ -196,7 +195,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   aggregates,
   constraints,
   'kind-change': kindChange,
-  'idle-jobs': (options, jobs) => nothing(idleJobs(options, jobs).then(printFigures)),
+  'idle-jobs': idleJobs,
   reconciler,
   transactions,
   'whole-reads': wholeReads,
@@ -214,8 +213,7 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   tenants,
   customers,
   isolation,
-  overload: (options, operation) =>
-    operation ? nothing(overload(options, operation).then(printFigures)) : overload(options, ''),
+  overload,
   coordination,
   versus,
   readme,
@@ -225,13 +223,16 @@ const MEASURES: Readonly<Record<string, Measure>> = {
   page: () => nothing(writePages()),
 };
 
+const isInManual = ({ what }: Report | FigureReport): boolean =>
+  what === COMPARISON || SECTIONS.some((section) => section.what === what);
+
 async function runAndReport(
   measure: Measure,
   options: VersusOptions,
   argument = '',
 ): Promise<void> {
   const report = await measure(options, argument);
-  if (report && !options.quick) await saveReport(report);
+  if (report && !options.quick && isInManual(report)) await saveReport(report);
   if (report && 'sides' in report) printReport(report);
   else if (report) printFigures(report);
 }

@@ -34,7 +34,14 @@ const DISK = {
   fields: { plan: { type: 'id' } },
 };
 
-/** Measures what references, checks and cascades cost. */
+/**
+ * Measures what references, checks and cascades cost.
+ *
+ * Four kinds with the same fields and one index each receive 100,000 new records, in ten
+ * alternating turns with 256 outstanding puts. A relative rate is the total time of the plain puts
+ * divided by that of the others. The cascades and the new reference, which has 1,000 distinct
+ * targets, run without other load.
+ */
 export async function constraints(options: VersusOptions): Promise<FigureReport> {
   const sizes = options.quick ? QUICK : FULL;
   const servers = await startMetad({ ...options, directory: ensureFolder(options, 'metad') });

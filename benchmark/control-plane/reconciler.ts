@@ -21,7 +21,19 @@ const waitMsMax = 300_000;
 
 const namespaceOf = (records: number): string => `records-${records}`;
 
-/** Measures a reconciler's initial pass, its restart, and the delay of its calls. */
+/**
+ * Measures a reconciler's initial pass, its restart, and the delay of its calls.
+ *
+ * The cluster has no tables, and the handler returns a status at once.
+ *
+ * - Delay: the median time from sending a put until the call starts, for 200 changes, one at a
+ *   time.
+ * - Initial pass: a new process with `concurrency: 256` wins the election, loads the records and
+ *   writes the status of each, which the benchmark then checks. Memory is the growth of its heap
+ *   after garbage collection.
+ * - Restart: another process repeats the pass over 100,000 reconciled records. Its commands are
+ *   counted in the log, which also holds those that change nothing.
+ */
 export async function reconciler(options: VersusOptions): Promise<FigureReport> {
   const { sizes, changes } = options.quick ? QUICK : FULL;
   const directory = ensureFolder(options, 'metad');

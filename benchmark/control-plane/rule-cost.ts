@@ -13,7 +13,13 @@ const KINDS = ['item', 'named', 'licensee'] as const;
 /** The first turn only warms the nodes up. */
 const turns = 6;
 
-/** Compares the servers' CPU time for a put with a unique value or a new reference with a plain put's. */
+/**
+ * Compares the servers' CPU time for a put with a unique value or a new reference with a plain
+ * put's.
+ *
+ * The result is the servers' CPU time for a plain put of a new record, divided by that for a put
+ * with the rule. It is the median of five turns of 4,000 puts, without tables.
+ */
 export async function ruleCost(options: VersusOptions): Promise<FigureReport> {
   const putsPerTurn = options.quick ? 300 : 4_000;
   const rows: Figure[] = [];

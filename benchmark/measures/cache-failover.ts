@@ -29,7 +29,15 @@ interface Round {
   readonly writesPerSecond: number;
 }
 
-/** Measures how soon 100 caches show a new placement after a node is killed or frozen. */
+/**
+ * Measures how soon 100 caches show a new placement after a node is killed or frozen.
+ *
+ * One client has 100 caches of tenants, on three nodes with one broker, no tables and 30,000 other
+ * records. A node is killed or frozen, and the client moves 16 tenants at once. Times run from the
+ * signal until every move is acknowledged, and until every cache shows every move. Each result is
+ * the worst of three rounds, one for each node. A busy cluster also gets 1,000 writes per second to
+ * the other records.
+ */
 export async function cacheFailover(options: VersusOptions): Promise<FigureReport> {
   const side = await SystemUnderTest.start('metad', options.directory, (directory) =>
     startMetad({ ...options, projections: false, directory }),

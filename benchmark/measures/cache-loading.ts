@@ -48,7 +48,13 @@ const placementOf = (at: number) => ({
   epoch: 1,
 });
 
-/** Measures how fast caches load placements. An empty `part` selects all. `--quick` loads a tenth. */
+/**
+ * Measures how fast caches load placements. An empty `part` selects all. `--quick` loads a tenth.
+ *
+ * A new Node or Go process loads placements into a cache. etcd's client reads one `Range` and
+ * parses it into a `Map`. In the failover, 100 caches watch while a client offers 5,000 writes per
+ * second and a node is killed. The result is the time until the slowest cache has a later write.
+ */
 export async function cacheLoading(options: VersusOptions, part: string): Promise<FigureReport> {
   if (part !== '' && !PARTS.includes(part)) {
     throw new CannotStart(`cache-loading has no part ${part}; its parts are ${PARTS.join(', ')}`);

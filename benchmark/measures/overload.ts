@@ -48,7 +48,18 @@ interface Round {
   readonly ratios: readonly number[];
 }
 
-/** Measures how the completed rate changes when far more callers wait than the cluster can serve. */
+/**
+ * Measures how the completed rate changes when far more callers wait than the cluster can serve.
+ *
+ * Four Node clients with `timeoutMs: 60000` have 200 callers in all, measured for 5 s after a warm-
+ * up, then 2,000 for 10 s, 20,000 for 20 s, and then 200 again, measured from 5 s later. Each
+ * caller waits for its call, and each client also holds a lock with the default time to live. The
+ * namespace is spread, and the leaders are apart. The clients share the cores with the cluster. The
+ * excess is repeated three times. Each rate is relative to that before its excess, and the figures
+ * are medians. The client of 0.6 sends all calls at once and repeats those that wait for 2.5 s,
+ * which takes CPU time from the nodes. Snapshots with 20,000 callers exceed the quota `watches`
+ * sixfold, and that client repeats each refused request within seconds.
+ */
 export async function overload(options: VersusOptions, selected: string): Promise<FigureReport> {
   const operations = OPERATIONS.filter((operation) => selected === '' || selected === operation);
   if (operations.length === 0) {

@@ -38,7 +38,13 @@ const LARGE_PUTS = {
   records: 64,
 } as const;
 
-/** Measures what secret fields cost their own kind and other kinds, and the time of a rotation. */
+/**
+ * Measures what secret fields cost their own kind and other kinds, and the time of a rotation.
+ *
+ * Three nodes without tables receive 256 outstanding puts of 32 bytes, in alternating rounds. Then
+ * 16 plain puts are outstanding while another namespace writes values of 48,000 bytes. A rotation
+ * is timed from the start of `metactl`.
+ */
 export async function secrets(options: VersusOptions): Promise<FigureReport> {
   await assertPackagesInstalled(['nats-server']);
   const { records, rounds, roundsBesideLargeValues, rotations } = options.quick ? QUICK : FULL;

@@ -29,11 +29,6 @@ export const GROUPS = {
 
 type NameAndLabel = readonly [name: string, label: string];
 
-const LAYOUTS: readonly NameAndLabel[] = [
-  ['gathered', 'Gathered'],
-  ['spread', 'Spread'],
-];
-
 export const SECTIONS: readonly Section[] = [
   {
     what: 'failover',
@@ -52,103 +47,6 @@ export const SECTIONS: readonly Section[] = [
       ['etcd, the worst of all', 'etcd, worst', 'ms'],
       ['metad, frozen leader', 'metad, frozen leader, median', 'slow calls of 400'],
       ['etcd, frozen leader', 'etcd, frozen leader, median', 'slow calls of 400'],
-    ],
-  },
-  {
-    what: 'silence',
-    group: 'faults',
-    title: 'Silent, slow and cut-off nodes',
-    method:
-      'One of three nodes has a fault that closes no connection. A zone is a node and its broker; ' +
-      'the other faults use one broker. Plain NATS clients outside the zone send a command, a ' +
-      'lookup or a list every 20 ms, without retries. The result is the share of calls that fail or ' +
-      'take more than 250 ms, in the 8 seconds that begin 5 seconds after the fault.',
-    figures: [
-      ['frozen-node, leader', 'The leader is frozen', '%'],
-      ['frozen-node, follower', 'A follower is frozen', '%'],
-      ['cannot-send, leader', 'The leader can receive but not send', '%'],
-      ['cannot-receive, leader', 'The leader can send but not receive', '%'],
-      ['slow-disk, leader', "The leader's fsync takes 300 ms", '%'],
-      ['hanging-disk, leader', "The leader's fsync hangs", '%'],
-      ['lost-database, leader', "The leader's packets to PostgreSQL vanish", '%'],
-      ['frozen-zone, leader', "The leader's zone is frozen", '%'],
-      ['cut-off-zone, leader', "The leader's zone is cut off", '%'],
-    ],
-  },
-  {
-    what: 'slow-leader',
-    group: 'faults',
-    title: 'A leader without CPU time',
-    method:
-      'The leader of a new cluster with shared tables is stopped for 760 of every 800 ms. Plain NATS clients ' +
-      'call as above. The calls from 10 to 25 seconds after the fault count.',
-    figures: [
-      ['runs with slow calls', 'Runs with a slow call', 'of 10'],
-      ['worst run', 'Slow calls in the worst run', '%'],
-    ],
-  },
-  {
-    what: 'cut-link',
-    group: 'faults',
-    title: 'A cut link',
-    method:
-      "Each of three zones has a node and a broker. The route between the leader's zone and one other " +
-      'fails. Plain NATS clients call as above, in every zone. The result is the share of slow calls ' +
-      'in the worst zone, in the 8 seconds that begin 10 seconds after the fault.',
-    figures: [
-      ['stall', 'The route stalls', '%'],
-      ['reset', 'The route closes', '%'],
-    ],
-  },
-  {
-    what: 'overload',
-    group: 'faults',
-    title: 'Overload',
-    method:
-      'Four Node clients with `timeoutMs: 60000` have 200 callers in all, measured for 5 s after a warm-up, then 2,000 for ' +
-      '10 s, 20,000 for 20 s, and then 200 again, measured from 5 s later. Each caller waits for its ' +
-      'call, and each client also holds a lock with the default time to live. The namespace is spread, ' +
-      'and the leaders are apart. The clients share the cores with the cluster. The excess is repeated three times. Each rate is relative to that before its excess, and the table shows medians. ' +
-      'The client of 0.6 sends all calls at once and repeats those that wait for 2.5 s, which takes CPU time from the nodes. ' +
-      'Snapshots with 20,000 callers exceed the quota `watches` sixfold, and that client repeats each refused request within seconds.',
-    figures: [],
-    grid: {
-      subjects: ['writes', 'transactions', 'lookups', 'lists', 'snapshots'].flatMap((operation) =>
-        ['this client', 'client of 0.6'].map((client): NameAndLabel => {
-          const name = `${operation}, ${client}`;
-          return [name, name];
-        }),
-      ),
-      figures: [
-        ['200 callers', '200 callers, per second'],
-        ['2000 callers', '2,000'],
-        ['20000 callers, onset', '20,000, first 10 s'],
-        ['20000 callers', '20,000, next 10 s'],
-        ['afterwards', '200 again'],
-        ['lost locks', 'Lost locks'],
-        ['elections', 'Elections'],
-      ],
-    },
-  },
-  {
-    what: 'secrets',
-    group: 'writes',
-    title: 'Secret fields',
-    method:
-      'Three nodes without tables receive 256 outstanding puts of 32 bytes, in alternating rounds. Then 16 plain ' +
-      'puts are outstanding while another namespace writes values of 48,000 bytes. A rotation is timed from the start of `metactl`.',
-    figures: [
-      ['secret puts', 'Puts with a secret', 'per second'],
-      ['secret, of plain', 'Relative to plain puts', ''],
-      ['with keys, of without', 'Plain puts, relative to a cluster without keys', ''],
-      [
-        'beside secrets, of beside texts',
-        'Plain puts beside large secrets, relative to large texts',
-        '',
-      ],
-      ['puts of large secrets', 'Large secrets meanwhile', 'per second'],
-      ['puts of large texts', 'Large texts meanwhile', 'per second'],
-      ['rotation of 100000 records', 'Rotation of 100,000 records', 's'],
     ],
   },
   {
@@ -233,72 +131,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'kind-change',
-    group: 'writes',
-    title: 'Changing a kind that has records',
-    method:
-      'A computed field is added to a kind, which checks and rewrites every record. The first table compares ' +
-      'this and the other jobs with a client that sends batches of 100, on an idle cluster with 50,000 records. ' +
-      'Its times last until the tables have all changes. In the second, another kind receives puts at the highest rate. ' +
-      'Their rate is compared with the 5 s before the change and the 20 s after it. After many minutes of this load, it is lower even without a change.',
-    grid: {
-      subjects: [
-        ['batches', "A client's batches"],
-        ['change', 'A change to the kind'],
-        ['remove', '`kind remove` with the records'],
-        ['cascade', 'A cascade'],
-        ['bucket', 'Filling a bucket'],
-        ['rotation', '`secret rotate`'],
-      ],
-      figures: [
-        ['rate', 'Records per second'],
-        ['relative rate', 'Relative to the batches'],
-        ['CPU time', "The nodes' CPU time per record, µs"],
-      ],
-    },
-    figures: [100_000, 1_000_000].flatMap((records) => {
-      const size = `${records.toLocaleString('en-US')} records`;
-      return [
-        [`duration, ${records} records`, `Duration, ${size}`, 's'],
-        [`elections, ${records} records`, `Elections, ${size}`, ''],
-        [
-          `other writes during, of before, ${records} records`,
-          `Other writes, relative to before, ${size}`,
-          '',
-        ],
-        [
-          `other writes during, of after, ${records} records`,
-          `Other writes, relative to afterwards, ${size}`,
-          '',
-        ],
-      ] as const;
-    }),
-  },
-  {
-    what: 'constraints',
-    group: 'writes',
-    title: 'References, checks and cascades',
-    method:
-      'Four kinds with the same fields and one index each receive 100,000 new records, in ten ' +
-      'alternating turns with 256 outstanding puts. A relative rate is the total time of the plain ' +
-      'puts divided by that of the others. The cascades and the new reference, which has 1,000 ' +
-      'distinct targets, run without other load.',
-    figures: [
-      ['plain puts', 'Plain puts', 'per second'],
-      ['referrers of one plan, of plain', 'Referrers of one plan, relative rate', ''],
-      [
-        'referrers of distinct plans, of plain',
-        'Referrers of 100,000 distinct plans, relative rate',
-        '',
-      ],
-      ['puts with three checks, of plain', 'Puts with three checks, relative rate', ''],
-      ['cascade, 10000 children', 'Cascade over 10,000 children', 's'],
-      ['cascade, 100000 children', 'Cascade over 100,000 children', 's'],
-      ['new reference, 1000000 records', 'Adding a reference to 1,000,000 records', 's'],
-      ['elections during the new reference', 'Elections while the reference is added', ''],
-    ],
-  },
-  {
     what: 'moves',
     group: 'writes',
     title: 'Moves and placements',
@@ -375,27 +207,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'reconciler',
-    group: 'writes',
-    title: 'Reconcilers',
-    method:
-      'The cluster has no tables, and the handler returns a status at once.\n\n' +
-      '- **Delay:** the median time from sending a put until the call starts, for 200 changes, one ' +
-      'at a time.\n' +
-      '- **Initial pass:** a new process with `concurrency: 256` wins the election, loads the ' +
-      'records and writes the status of each, which the benchmark then checks. Memory is the ' +
-      'growth of its heap after garbage collection.\n' +
-      '- **Restart:** another process repeats the pass over 100,000 reconciled records. Its ' +
-      'commands are counted in the log, which also holds those that change nothing.',
-    figures: [
-      ['delay of the call', 'Delay', 'ms'],
-      ['initial pass at 100000', 'Initial pass, 100,000 records', 's'],
-      ['heap at 100000', 'Memory, 100,000 records', 'MB'],
-      ['restart at 100000', 'Restart', 's'],
-      ['other entries of a restart at 100000', "Restart, entries besides the election's", ''],
-    ],
-  },
-  {
     what: 'transactions',
     group: 'writes',
     title: 'Transactions',
@@ -424,43 +235,6 @@ export const SECTIONS: readonly Section[] = [
         ['rate', 'Distinct keys, per second'],
         ['relative rate', 'Relative to writes'],
         ['rate on a hot key', 'Hot key, per second'],
-      ],
-    },
-  },
-  {
-    what: 'rule-cost',
-    group: 'writes',
-    title: 'Unique values and new references',
-    method:
-      "The result is the servers' CPU time for a plain put of a new record, divided by that for a put " +
-      'with the rule. It is the median of five turns of 4,000 puts, without tables.',
-    figures: [],
-    grid: {
-      subjects: LAYOUTS,
-      figures: [
-        ['unique value', 'Unique value'],
-        ['new reference', 'New reference'],
-      ],
-    },
-  },
-  {
-    what: 'large-namespace',
-    group: 'sizing',
-    title: 'A large namespace',
-    method:
-      'One namespace has 600,000 records and tables, and gets 200 writes per second. The leader takes ' +
-      'a snapshot, a follower that has missed all records catches up, the table is rebuilt, and the ' +
-      'follower restarts after SIGKILL. Memory is the largest resident set of any node.',
-    figures: [],
-    grid: {
-      subjects: LAYOUTS,
-      figures: [
-        ['snapshot', 'Snapshot, s'],
-        ['catch-up', 'Catch-up, s'],
-        ['rebuild', 'Rebuild, s'],
-        ['restart', 'Restart, s'],
-        ['elections', 'Elections'],
-        ['peak memory', 'Memory, MB'],
       ],
     },
   },
@@ -591,42 +365,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'cache-failover',
-    group: 'reads',
-    title: 'Failover of caches',
-    method:
-      'One client has 100 caches of tenants, on three nodes with one broker, no tables and 30,000 ' +
-      'other records. A node is killed or frozen, and the client moves 16 tenants at once. Times ' +
-      'run from the signal until every move is acknowledged, and until every cache shows every ' +
-      'move. Each result is the worst of three rounds, one for each node. A busy cluster also gets ' +
-      '1,000 writes per second to the other records.',
-    figures: [],
-    grid: {
-      subjects: ['SIGKILL, idle', 'SIGKILL, busy', 'SIGSTOP, idle', 'SIGSTOP, busy'].map(
-        (fault) => [fault, fault],
-      ),
-      figures: [
-        ['write', 'Moves acknowledged, ms'],
-        ['caches', 'All caches current, ms'],
-      ],
-    },
-  },
-  {
-    what: 'idle-watches',
-    group: 'reads',
-    title: 'Idle watches',
-    method:
-      'One process keeps 1,000 empty caches open on three nodes without tables. The results are ' +
-      'means over 20 s, after 15 s of rest. Messages are those that the client receives and sends.',
-    figures: [
-      ['0 watches: nodes', 'CPU, three nodes without watches', '% of a core'],
-      ['1000 watches: nodes', 'CPU, three nodes', '% of a core'],
-      ['1000 watches: broker', 'CPU, broker', '% of a core'],
-      ['1000 watches: client', 'CPU, client', '% of a core'],
-      ['1000 watches: messages', 'Messages', 'per second'],
-    ],
-  },
-  {
     what: 'coordination',
     group: 'writes',
     title: 'Locks and shards',
@@ -684,42 +422,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'bucket',
-    group: 'reads',
-    title: 'KV buckets',
-    method:
-      'Three nodes without tables fill a bucket of 100,000 keys on one nats-server, while a client keeps ' +
-      '256 puts outstanding. A stock watcher then receives 1,000 changes per second.',
-    figures: [
-      ['fill: time', 'Time to fill the bucket', 's'],
-      ['fill: writes without a bucket', 'Writes without a bucket', 'per second'],
-      ['fill: writes meanwhile', 'Writes during the fill', 'per second'],
-      ['fill: elections', 'Elections during the fill', ''],
-      ["delay from the command's reply: p50", 'From the reply to the watcher, median', 'ms'],
-      ["delay from the command's reply: p99", 'From the reply to the watcher, p99', 'ms'],
-      ['delay of the reply itself: p99', 'Latency of the command, p99', 'ms'],
-    ],
-  },
-  {
-    what: 'cache-loading',
-    group: 'reads',
-    title: 'Loading caches',
-    method:
-      "A new Node or Go process loads placements into a cache. etcd's client reads one `Range` and parses it into " +
-      'a `Map`. In the failover, 100 caches watch while a client offers 5,000 writes per second and a ' +
-      'node is killed. The result is the time until the slowest cache has a later write.',
-    figures: [
-      ['one, metad: time', '100,000 placements, metad in Node', 'ms'],
-      ['one, Go: time', '100,000 placements, metad in Go', 'ms'],
-      ['one, etcd: time', '100,000 placements, etcd', 'ms'],
-      ['million: time', '1,000,000 placements, metad', 'ms'],
-      ['fifty: time', 'Fifty caches of 100,000 at once', 'ms'],
-      ['fifty: elections', 'Elections meanwhile', ''],
-      ['failover: caches', 'Failover of 100 caches', 'ms'],
-      ['failover: writes', 'Writes that succeeded in that run', 'per second'],
-    ],
-  },
-  {
     what: 'fleet',
     group: 'reads',
     title: 'A fleet of caches',
@@ -754,7 +456,6 @@ export const SECTIONS: readonly Section[] = [
     method:
       'One process has 1,000 caches with `maxStaleMs: 2000`, and nothing is written. The caches share one connection, or each has its own.',
     figures: [
-      ['0 watches: nodes', 'Three nodes without caches', '% of a core'],
       ['1000 watches: nodes', 'One connection: three nodes', '% of a core'],
       ['1000 watches: broker', 'One connection: broker', '% of a core'],
       ['1000 watches: client', 'One connection: client', '% of a core'],
@@ -782,20 +483,6 @@ export const SECTIONS: readonly Section[] = [
         ['whole', '`is_whole`, %'],
       ],
     },
-  },
-  {
-    what: 'rebuild-load',
-    group: 'administration',
-    title: 'Rebuilding under full load',
-    method:
-      'Three nodes share the tables, and a client keeps 256 puts to 10,000 records outstanding. The ' +
-      'time runs until the rebuild job has ended.',
-    figures: [
-      ['8 partitions: time until the job ends', '8 partitions', 's'],
-      ['8 partitions: writes meanwhile', '8 partitions, writes meanwhile', 'per second'],
-      ['1024 partitions: time until the job ends', '1,024 partitions', 's'],
-      ['1024 partitions: writes meanwhile', '1,024 partitions, writes meanwhile', 'per second'],
-    ],
   },
   {
     what: 'rebuild',
@@ -904,29 +591,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'rebuild-age',
-    group: 'administration',
-    title: 'Routine jobs as the log grows',
-    method:
-      'The same records receive 300,000 moves, which fill the deduplication table, and then 600,000 more. ' +
-      'Each time, 5,000 moves follow the newest snapshot. ' +
-      'The cluster has one node, and its history is paused. A time is the median of three rounds.',
-    grid: {
-      subjects: [
-        ['300000', '300,000 moves'],
-        ['900000', '900,000 moves'],
-      ],
-      figures: [
-        ['rebuild --current', '`rebuild --current`, s'],
-        ['verify --current', '`verify --current`, s'],
-      ],
-    },
-    figures: [
-      ['900000: rebuild --current / 300000: rebuild --current', 'Ratio of the rebuilds', ''],
-      ['900000: verify --current / 300000: verify --current', 'Ratio of the verifications', ''],
-    ],
-  },
-  {
     what: 'trimming',
     group: 'administration',
     title: 'Cost of trimming',
@@ -996,19 +660,6 @@ export const SECTIONS: readonly Section[] = [
         'Six nodes with 512 outstanding, relative to that time',
         '',
       ],
-    ],
-  },
-  {
-    what: 'members',
-    group: 'administration',
-    title: 'Membership changes',
-    method: 'The result is the slowest command of 64 clients in each phase.',
-    figures: [
-      ['three nodes', 'Three nodes, no change', 'ms'],
-      ['three become five', 'Growing to five nodes', 'ms'],
-      ['a leader of five is killed', 'A leader of the five is killed', 'ms'],
-      ['five become three others', 'Shrinking to a different set of three', 'ms'],
-      ['a leader of these is killed', 'A leader of those three is killed', 'ms'],
     ],
   },
   {

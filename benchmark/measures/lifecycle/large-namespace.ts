@@ -19,7 +19,13 @@ interface Replica {
   readonly term: number;
 }
 
-/** Measures the large operations on one namespace in both layouts, while writes continue. */
+/**
+ * Measures the large operations on one namespace in both layouts, while writes continue.
+ *
+ * One namespace has 600,000 records and tables, and gets 200 writes per second. The leader takes a
+ * snapshot, a follower that has missed all records catches up, the table is rebuilt, and the
+ * follower restarts after SIGKILL. Memory is the largest resident set of any node.
+ */
 export async function largeNamespace(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? 20_000 : 600_000;
   const rows: Figure[] = [];
