@@ -119,21 +119,6 @@ describe('a put that no handle has built', () => {
     expect(await stored()).toMatchObject({ sizeMb: 3_072, protected: true });
   });
 
-  it.each([
-    ['generated types', first],
-    ['a declaration in TypeScript', written],
-  ])(
-    'keeps unknown fields without the option kinds, after a handle with %s',
-    async (_title, kind) => {
-      await start(expanded);
-      const client = await memory.client({ namespace: 'prod', kinds: [] });
-      client.kind(kind);
-      await client.command('PutDisk', data);
-      expect(await stored()).toMatchObject({ sizeMb: 3_072, protected: true });
-      expect(await stored()).not.toHaveProperty('note');
-    },
-  );
-
   const { PutDisk } = commandsOf(first);
   it.each([
     ['a put', new PutDisk(data)],

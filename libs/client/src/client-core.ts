@@ -18,7 +18,7 @@ import type { ClientStatistics } from './call/call-statistics.js';
 import type { ClientOptions } from './client-options.js';
 import { OpenHandles } from './coordination/open-handles.js';
 import { copyData, copyOptions, extendOptions } from './copy.js';
-import { DeclaredPuts } from './kinds/declared-puts.js';
+import { GeneratedPuts } from './kinds/generated-puts.js';
 import { UnknownFieldCheck } from './kinds/unknown-field-check.js';
 import { reportWarning } from './report-warning.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
@@ -75,7 +75,7 @@ export class ClientCore {
    */
   readonly watchWindows: SendWindows;
   readonly requestSerializer: RequestSerializer;
-  readonly declaredPuts: DeclaredPuts;
+  readonly generatedPuts: GeneratedPuts;
   readonly unknownFieldCheck = new UnknownFieldCheck();
   readonly handles: OpenHandles;
   readonly denialWarnings = new DenialWarnings((warning, key) => this.warnOnce(warning, key));
@@ -111,7 +111,7 @@ export class ClientCore {
       lockKindDeclaration,
       ...(options.kinds ?? []),
     ]);
-    this.declaredPuts = new DeclaredPuts(this.kinds);
+    this.generatedPuts = new GeneratedPuts(this.kinds);
     this.points = new PartitionKeyHashResolver(this.kinds);
     this.routes = new PartitionMapCache(this.requester, this.subjects, this.clock);
     this.follower = new ConnectionStatusTracker(connection, this.clock, {

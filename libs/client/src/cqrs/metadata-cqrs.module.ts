@@ -2,7 +2,7 @@ import { Inject, Module, type DynamicModule, type Type } from '@nestjs/common';
 import { CommandHandler, QueryHandler } from '@nestjs/cqrs';
 import type { KindDeclaration } from '@metad/kinds';
 import { extendOptions } from '../copy.js';
-import { DeclaredPuts } from '../kinds/declared-puts.js';
+import { GeneratedPuts } from '../kinds/generated-puts.js';
 import { kindNamesOf } from '../kinds/kind-names.js';
 import { preparePut } from '../kinds/known-fields.js';
 import type { MetadClient } from '../metad-client.js';
@@ -62,7 +62,7 @@ function createKindCommandHandlers(declaration: KindDeclaration): Type[] {
   );
 }
 
-function createBuiltInCommandHandlers(puts: DeclaredPuts): Type[] {
+function createBuiltInCommandHandlers(puts: GeneratedPuts): Type[] {
   return [
     createHandler<Transaction>(CommandHandler(Transaction), 'Transaction', (client, request) =>
       client.transaction(puts.completeSteps(request.steps), request.options),
@@ -98,7 +98,7 @@ export class MetadataCqrsModule {
     rejectUnknownOptions('MetadataCqrsModule', options, known);
     const { kinds = [] } = options;
     const providers = [
-      ...createBuiltInCommandHandlers(new DeclaredPuts(kinds)),
+      ...createBuiltInCommandHandlers(new GeneratedPuts(kinds)),
       ...each(queries, createQueryHandler),
       ...kinds.flatMap((kind) => [
         ...createKindCommandHandlers(kind),

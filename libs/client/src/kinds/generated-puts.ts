@@ -5,27 +5,15 @@ import { kindNamesOf, type KindNames } from './kind-names.js';
 import { isBoundStep } from './kind-steps.js';
 import { knownFieldsOf } from './known-fields.js';
 
-/**
- * Supplies `knownFields` to the puts that no handle has built. Without a declaration, nothing shows whether
- * a put omits a field on purpose, so such a put replaces the whole record.
- */
-export class DeclaredPuts {
-  private readonly kinds = new Set<string>();
+/** Supplies `knownFields` from generated declarations to the puts that no handle has built. */
+export class GeneratedPuts {
   private readonly kindsByPut = new Map<string, KindNames>();
 
-  /** Of the option `kinds`, only generated declarations count, because the others are read from a cluster. */
-  constructor(declarations: readonly AnyKindDeclaration[]) {
-    for (const one of declarations) if (one.keepUnknownFields === true) this.add(one);
-  }
-
-  /** Only the first declaration of a kind counts. */
-  add(declaration: AnyKindDeclaration): void {
-    if (this.kinds.has(declaration.kind)) return;
-    this.kinds.add(declaration.kind);
-    const kind = kindNamesOf(declaration);
-    if (kind.declaredFields === undefined) return;
-    for (const [name, verb] of Object.entries(kind.commands))
-      if (verb === 'put') this.kindsByPut.set(name, kind);
+  constructor(kinds: readonly AnyKindDeclaration[]) {
+    for (const kind of kinds.filter((one) => one.keepUnknownFields === true).map(kindNamesOf)) {
+      for (const [name, verb] of Object.entries(kind.commands))
+        if (verb === 'put') this.kindsByPut.set(name, kind);
+    }
   }
 
   knownFieldsOf(command: string, data: unknown): string[] | undefined {
