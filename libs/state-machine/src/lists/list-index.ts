@@ -97,7 +97,7 @@ export class ListIndex {
     const key = this.rows.keyOf(row);
     const run = this.findRun(runs, key);
     const rows = runs[run] as number[];
-    rows.splice(this.countUpTo(rows, key), 0, row);
+    insertAt(rows, this.countUpTo(rows, key), row);
     if (rows.length > runRowsMax) runs.splice(run + 1, 0, rows.splice(runRowsMax / 2));
   }
 
@@ -106,7 +106,7 @@ export class ListIndex {
     const runs = this.runsByValue.get(namespace, value) as Runs;
     const run = runs.length === 1 ? 0 : this.findRun(runs, encodeKey(key), row);
     const rows = runs[run] as number[];
-    rows.splice(rows.indexOf(row), 1);
+    removeAt(rows, rows.indexOf(row));
     if (rows.length === 0) runs.splice(run, 1);
     if (runs.length > 0) return;
     this.bytes -= VALUE_BYTES;
@@ -127,4 +127,15 @@ export class ListIndex {
   private isAtMost(row: number, key: KeyBytes): boolean {
     return compareRecordKeys(this.rows.keyOf(row), key) <= 0;
   }
+}
+
+/** Every move runs these two functions, and `splice` would allocate an array for its result. */
+function insertAt(rows: number[], place: number, row: number): void {
+  for (let at = rows.length; at > place; at -= 1) rows[at] = rows[at - 1] as number;
+  rows[place] = row;
+}
+
+function removeAt(rows: number[], place: number): void {
+  for (let at = place + 1; at < rows.length; at += 1) rows[at - 1] = rows[at] as number;
+  rows.pop();
 }
