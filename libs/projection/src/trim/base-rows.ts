@@ -13,6 +13,14 @@ export const identityOfRow = (row: Row): RecordIdentity => [
   String(row[4]),
 ];
 
+export type RecordName = Pick<StoredRecord, 'kind' | 'namespace' | 'key'>;
+
+export const identityOfRecord = ({ kind, namespace, key }: RecordName): RecordIdentity => [
+  kind,
+  namespace,
+  key,
+];
+
 export const identityKey = ([kind, namespace, id]: RecordIdentity): string =>
   `${kind}\u0000${namespace}\u0000${id}`;
 

@@ -14,11 +14,14 @@ import { readAppendedRows } from '../rebuild/row-scan.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { encodeCopyRow, type Row } from '../table/table-shape.js';
+import { BaseRecords } from './base-records.js';
 import {
   identityKey,
+  identityOfRecord,
   identityOfRow,
   startRowOf,
   type RecordIdentity,
+  type RecordName,
   type StartRowLookup,
 } from './base-rows.js';
 import { replaceWithStartRows, type RowReplacement } from './replace-rows.js';
@@ -50,11 +53,6 @@ interface Trim extends RowReplacement {
   readonly version: ProjectionVersion;
   deleted: number;
 }
-
-type RecordName = Pick<StoredRecord, 'kind' | 'namespace' | 'key'>;
-
-/** The records at the horizon, by `identityKey`. */
-type Base = ReadonlyMap<string, StoredRecord>;
 
 /**
  * Replaces the rows of a history table up to a horizon with one start row for each record of the
@@ -114,7 +112,7 @@ export class HistoryTrimmer {
     const slices = new TimeSlicer(this.ports.clock);
     const base = await this.loadBase(partition, horizon, slices);
     const startRow: StartRowLookup = (identity, lastRow) => {
-      const record = base?.get(identityKey(identity));
+      const record = base?.get(identity);
       const row =
         base === null
           ? this.ports.deriveStartRow(parseRowText(table.shape.columns, lastRow))
@@ -142,7 +140,7 @@ export class HistoryTrimmer {
     if (base === null) return trim.deleted;
     if (trimmed > 0) {
       // Renewing a lease changes the record's start row without adding a history row.
-      const leased = [...base.values()].filter(
+      const leased = base.all.filter(
         ({ index, lease, ownership }) => index <= trimmed && (lease !== null || ownership !== null),
       );
       if (isKnown) await this.replaceRecords(trim, leased.map(identityOfRecord));
@@ -157,27 +155,29 @@ export class HistoryTrimmer {
     partition: PartitionId,
     horizon: LogIndex,
     slices: TimeSlicer,
-  ): Promise<Base | null> {
+  ): Promise<BaseRecords | null> {
     const records = await this.ports.baseAt(partition, horizon);
     if (records === null) return null;
-    const base = new Map<string, StoredRecord>();
+    const base = new BaseRecords();
     for (const record of records) {
-      base.set(identityKey(identityOfRecord(record)), record);
+      base.add(record);
       if (slices.isOver) await slices.next();
     }
     return base;
   }
 
   /** Replaces the rows of the records that changed between log index `after` and the horizon. */
-  private async replaceChanged(trim: Trim, after: LogIndex, base: Base | null): Promise<void> {
+  private async replaceChanged(
+    trim: Trim,
+    after: LogIndex,
+    base: BaseRecords | null,
+  ): Promise<void> {
     const { table, partition, horizon } = trim;
     const [index, , kind, namespace, id] = table.shape.columns.map((c) => quoteIdentifier(c.name));
     const { database } = this.ports;
     const inRange = `FROM ${quoteIdentifier(table.name)} WHERE partition = $1 AND ${index} > $2 AND ${index} <= $3`;
     const findEnd = `SELECT ${index}::float8 AS last ${inRange} ORDER BY ${index} OFFSET ${rowsPerStatement} LIMIT 1`;
     const text = `SELECT DISTINCT ${kind} AS kind, ${namespace} AS namespace, ${id} AS key ${inRange}`;
-    // A start row can appear in a later range of indexes than the rows that it has replaced.
-    const started = new Set<string>();
     for (let from: number = after, to: number; from < horizon; from = to) {
       const end = await database.run<{ readonly last: number }>({
         text: findEnd,
@@ -185,9 +185,9 @@ export class HistoryTrimmer {
       });
       to = end.rows[0]?.last ?? horizon;
       const { rows } = await database.run<RecordName>({ text, values: [partition, from, to] });
-      const records = rows.map(identityOfRecord).filter((one) => !started.has(identityKey(one)));
+      // A start row can appear in a later range of indexes than the rows that it has replaced.
+      const records = rows.map(identityOfRecord).filter((one) => base?.start(one) ?? true);
       await this.replaceRecords(trim, records);
-      for (const key of records.map(identityKey)) if (base?.has(key) === true) started.add(key);
     }
   }
 
@@ -225,15 +225,12 @@ export class HistoryTrimmer {
   }
 }
 
-const identityOfRecord = ({ kind, namespace, key }: RecordName): RecordIdentity => [
-  kind,
-  namespace,
-  key,
-];
-
-async function digestOfBase({ version, table, slices }: Trim, base: Base): Promise<RowDigest> {
+async function digestOfBase(
+  { version, table, slices }: Trim,
+  base: BaseRecords,
+): Promise<RowDigest> {
   const digest = new RowDigest();
-  for (const record of base.values()) {
+  for (const record of base.all) {
     const row = startRowOf(version, record);
     if (row) digest.add(table.seed, row);
     if (slices.isOver) await slices.next();
