@@ -14,7 +14,6 @@ import { readAppendedRows } from '../rebuild/row-scan.js';
 import { RowDigest } from '../table/row-digest.js';
 import { quoteIdentifier } from '../table/statements.js';
 import { encodeCopyRow, type Row } from '../table/table-shape.js';
-import { BaseRecords } from './base-records.js';
 import {
   identityKey,
   identityOfRecord,
@@ -25,6 +24,7 @@ import {
   type StartRowLookup,
 } from './base-rows.js';
 import { replaceWithStartRows, type RowReplacement } from './replace-rows.js';
+import { StartRows } from './start-rows.js';
 import { parseRowText } from '../table/row-text.js';
 
 export interface HistoryTrimmerDependencies {
@@ -52,6 +52,14 @@ interface TrimmedRows {
 interface Trim extends RowReplacement {
   readonly version: ProjectionVersion;
   deleted: number;
+}
+
+/** What a trim needs of the records at the horizon. */
+interface Base {
+  readonly rows: StartRows;
+  readonly digest: RowDigest;
+  /** The records with a lease or an owner that have not changed since the previous horizon. */
+  readonly leased: readonly RecordIdentity[];
 }
 
 /**
@@ -110,14 +118,13 @@ export class HistoryTrimmer {
     const [table] = version.tables;
     if (!table) throw new TypeError(`projection ${version.name} has no table`);
     const slices = new TimeSlicer(this.ports.clock);
-    const base = await this.loadBase(partition, horizon, slices);
+    const base = await this.ports
+      .baseAt(partition, horizon)
+      .then((records) => records && loadBase({ version, table, slices }, records, trimmed));
     const startRow: StartRowLookup = (identity, lastRow) => {
-      const record = base?.get(identity);
-      const row =
-        base === null
-          ? this.ports.deriveStartRow(parseRowText(table.shape.columns, lastRow))
-          : record && startRowOf(version, record);
-      return row ? encodeCopyRow(row) : null;
+      if (base !== null) return base.rows.get(identity);
+      const row = this.ports.deriveStartRow(parseRowText(table.shape.columns, lastRow));
+      return row && encodeCopyRow(row);
     };
     let remembered = this.previous.get(version);
     if (!remembered) this.previous.set(version, (remembered = new Map<PartitionId, TrimmedRows>()));
@@ -140,38 +147,16 @@ export class HistoryTrimmer {
     if (base === null) return trim.deleted;
     if (trimmed > 0) {
       // Renewing a lease changes the record's start row without adding a history row.
-      const leased = base.all.filter(
-        ({ index, lease, ownership }) => index <= trimmed && (lease !== null || ownership !== null),
-      );
-      if (isKnown) await this.replaceRecords(trim, leased.map(identityOfRecord));
-      const isRight = isKnown && trim.known.equals(await digestOfBase(trim, base));
+      if (isKnown) await this.replaceRecords(trim, base.leased);
+      const isRight = isKnown && trim.known.equals(base.digest);
       if (!isRight) await this.replaceOutdated(trim);
     }
     remembered.set(partition, { trimmed: horizon, digest: trim.known });
     return trim.deleted;
   }
 
-  private async loadBase(
-    partition: PartitionId,
-    horizon: LogIndex,
-    slices: TimeSlicer,
-  ): Promise<BaseRecords | null> {
-    const records = await this.ports.baseAt(partition, horizon);
-    if (records === null) return null;
-    const base = new BaseRecords();
-    for (const record of records) {
-      base.add(record);
-      if (slices.isOver) await slices.next();
-    }
-    return base;
-  }
-
   /** Replaces the rows of the records that changed between log index `after` and the horizon. */
-  private async replaceChanged(
-    trim: Trim,
-    after: LogIndex,
-    base: BaseRecords | null,
-  ): Promise<void> {
+  private async replaceChanged(trim: Trim, after: LogIndex, base: Base | null): Promise<void> {
     const { table, partition, horizon } = trim;
     const [index, , kind, namespace, id] = table.shape.columns.map((c) => quoteIdentifier(c.name));
     const { database } = this.ports;
@@ -186,7 +171,7 @@ export class HistoryTrimmer {
       to = end.rows[0]?.last ?? horizon;
       const { rows } = await database.run<RecordName>({ text, values: [partition, from, to] });
       // A start row can appear in a later range of indexes than the rows that it has replaced.
-      const records = rows.map(identityOfRecord).filter((one) => base?.start(one) ?? true);
+      const records = rows.map(identityOfRecord).filter((one) => base?.rows.take(one) ?? true);
       await this.replaceRecords(trim, records);
     }
   }
@@ -225,15 +210,24 @@ export class HistoryTrimmer {
   }
 }
 
-async function digestOfBase(
-  { version, table, slices }: Trim,
-  base: BaseRecords,
-): Promise<RowDigest> {
-  const digest = new RowDigest();
-  for (const record of base.all) {
+async function loadBase(
+  { version, table, slices }: Pick<Trim, 'version' | 'table' | 'slices'>,
+  records: Iterable<StoredRecord>,
+  trimmed: LogIndex,
+): Promise<Base> {
+  const [rows, digest] = [new StartRows(), new RowDigest()];
+  const leased: RecordIdentity[] = [];
+  for (const record of records) {
+    const { index, lease, ownership } = record;
+    if (index <= trimmed && (lease !== null || ownership !== null))
+      leased.push(identityOfRecord(record));
     const row = startRowOf(version, record);
-    if (row) digest.add(table.seed, row);
+    if (row) {
+      const text = encodeCopyRow(row);
+      rows.add(identityOfRecord(record), text);
+      digest.addText(table.seed, text);
+    }
     if (slices.isOver) await slices.next();
   }
-  return digest;
+  return { rows, digest, leased };
 }
