@@ -6,9 +6,11 @@ import { compareRecordKeys, countLeading, encodeKey } from './key-order.js';
 
 /** A run of rows is split above this length, which bounds the work of one insertion. */
 const runRowsMax = 256;
+/** Bounds the sorting that one list or one write must do. */
+const unsortedRowsMax = 128;
 /** The measured memory use of an indexed record, and of a distinct value. */
 const ROW_BYTES = 15;
-const VALUE_BYTES = 172;
+const VALUE_BYTES = 240;
 
 /** The rows of a record store. A record keeps its row and its key for as long as it exists. */
 export interface IndexedRows {
@@ -21,6 +23,15 @@ export interface IndexedRows {
 
 /** The rows of one value in the order of their keys, divided into runs. No run is empty. */
 type Runs = number[][];
+
+/**
+ * The rows of one value. Finding a row's place reads several keys from distant memory, which would
+ * cost every write on every replica. A new row therefore stays unsorted until a list needs the order.
+ */
+interface ValueRows {
+  readonly runs: Runs;
+  unsorted: number[];
+}
 
 /** A place among the rows of one value. It is valid until the next write. */
 export class RowCursor {
@@ -44,7 +55,7 @@ export class RowCursor {
 export class ListIndex {
   /** The estimated memory use. */
   bytes = 0;
-  private readonly runsByValue = new NamespacedMap<Runs, ListedValue>();
+  private readonly rowsByValue = new NamespacedMap<ValueRows, ListedValue>();
   /** The records in the rows below this number have not been indexed yet. */
   private unindexedRows: number;
 
@@ -80,7 +91,9 @@ export class ListIndex {
 
   /** Returns the rows that have a value, and whose keys follow `after` unless that is null. */
   rowsAfter(namespace: string, value: ListedValue, after: KeyBytes | null): RowCursor {
-    const runs = this.runsByValue.get(namespace, value) ?? [];
+    const found = this.rowsByValue.get(namespace, value);
+    if (found !== undefined) this.sort(found);
+    const runs = found?.runs ?? [];
     if (after === null || runs.length === 0) return new RowCursor(runs, 0, 0);
     const run = this.findRun(runs, after);
     return new RowCursor(runs, run, this.countUpTo(runs[run] as number[], after));
@@ -88,29 +101,43 @@ export class ListIndex {
 
   private add(namespace: string, value: ListedValue, row: number): void {
     this.bytes += ROW_BYTES;
-    const runs = this.runsByValue.get(namespace, value);
-    if (runs === undefined) {
+    const found = this.rowsByValue.get(namespace, value);
+    if (found === undefined) {
       this.bytes += VALUE_BYTES;
-      this.runsByValue.set(namespace, value, [[row]]);
-      return;
+      this.rowsByValue.set(namespace, value, { runs: [[row]], unsorted: [] });
+    } else if (found.unsorted.push(row) === unsortedRowsMax) this.sort(found);
+  }
+
+  private sort(found: ValueRows): void {
+    const { runs, unsorted } = found;
+    if (unsorted.length === 0) return;
+    found.unsorted = [];
+    if (runs.length === 0) runs.push(unsorted.splice(-1));
+    for (const row of unsorted) {
+      const key = this.rows.keyOf(row);
+      const run = this.findRun(runs, key);
+      const rows = runs[run] as number[];
+      rows.splice(this.countUpTo(rows, key), 0, row);
+      if (rows.length > runRowsMax) runs.splice(run + 1, 0, rows.splice(runRowsMax / 2));
     }
-    const key = this.rows.keyOf(row);
-    const run = this.findRun(runs, key);
-    const rows = runs[run] as number[];
-    insertAt(rows, this.countUpTo(rows, key), row);
-    if (rows.length > runRowsMax) runs.splice(run + 1, 0, rows.splice(runRowsMax / 2));
   }
 
   private remove(namespace: string, value: ListedValue, key: string, row: number): void {
     this.bytes -= ROW_BYTES;
-    const runs = this.runsByValue.get(namespace, value) as Runs;
-    const run = runs.length === 1 ? 0 : this.findRun(runs, encodeKey(key), row);
-    const rows = runs[run] as number[];
-    removeAt(rows, rows.indexOf(row));
-    if (rows.length === 0) runs.splice(run, 1);
-    if (runs.length > 0) return;
+    const { runs, unsorted } = this.rowsByValue.get(namespace, value) as ValueRows;
+    const place = unsorted.indexOf(row);
+    if (place >= 0) {
+      unsorted[place] = unsorted.at(-1) as number;
+      unsorted.pop();
+    } else {
+      const run = runs.length === 1 ? 0 : this.findRun(runs, encodeKey(key), row);
+      const rows = runs[run] as number[];
+      rows.splice(rows.indexOf(row), 1);
+      if (rows.length === 0) runs.splice(run, 1);
+    }
+    if (runs.length > 0 || unsorted.length > 0) return;
     this.bytes -= VALUE_BYTES;
-    this.runsByValue.delete(namespace, value);
+    this.rowsByValue.delete(namespace, value);
   }
 
   /** Returns the run for a key. The key's own row is not read, because a removed record has released it. */
@@ -127,15 +154,4 @@ export class ListIndex {
   private isAtMost(row: number, key: KeyBytes): boolean {
     return compareRecordKeys(this.rows.keyOf(row), key) <= 0;
   }
-}
-
-/** Every move runs these two functions, and `splice` would allocate an array for its result. */
-function insertAt(rows: number[], place: number, row: number): void {
-  for (let at = rows.length; at > place; at -= 1) rows[at] = rows[at - 1] as number;
-  rows[place] = row;
-}
-
-function removeAt(rows: number[], place: number): void {
-  for (let at = place + 1; at < rows.length; at += 1) rows[at - 1] = rows[at] as number;
-  rows.pop();
 }
