@@ -171,7 +171,9 @@ export class HistoryTrimmer {
       to = end.rows[0]?.last ?? horizon;
       const { rows } = await database.run<RecordName>({ text, values: [partition, from, to] });
       // A start row can appear in a later range of indexes than the rows that it has replaced.
-      const records = rows.map(identityOfRecord).filter((one) => base?.rows.take(one) ?? true);
+      const records = rows
+        .map(identityOfRecord)
+        .filter((one) => base?.rows.isFirstVisit(one) ?? true);
       await this.replaceRecords(trim, records);
     }
   }

@@ -11,10 +11,10 @@ it('returns each text, also across chunks and beyond their size', () => {
   expect(rows.get(identity('other'))).toBeNull();
 });
 
-it('lets a record with a start row be taken once, and any other record every time', () => {
+it('remembers the visit of a record only if it has a start row', () => {
   const rows = new StartRows();
   rows.add(identity('a'), 'row');
-  expect(['a', 'b', 'a', 'b'].map((id) => rows.take(identity(id)))).toEqual([
+  expect(['a', 'b', 'a', 'b'].map((id) => rows.isFirstVisit(identity(id)))).toEqual([
     true,
     true,
     false,

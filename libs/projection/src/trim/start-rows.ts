@@ -16,7 +16,7 @@ export class StartRows {
   private readonly chunks: Buffer[] = [];
   private readonly starts: number[] = [];
   private readonly ends: number[] = [];
-  private readonly isTaken: boolean[] = [];
+  private readonly isVisited: boolean[] = [];
 
   add(identity: RecordIdentity, text: string): void {
     const key = identityKey(identity);
@@ -30,7 +30,7 @@ export class StartRows {
     this.chunks.push(chunk);
     this.starts.push(start);
     this.ends.push(start + chunk.write(text, start));
-    this.isTaken.push(false);
+    this.isVisited.push(false);
   }
 
   /** Returns null if the record has no start row. */
@@ -41,11 +41,11 @@ export class StartRows {
   }
 
   /** Returns false if the record has a start row, and this method has already been called for it. */
-  take(identity: RecordIdentity): boolean {
+  isFirstVisit(identity: RecordIdentity): boolean {
     const place = this.placeOf(identity);
     if (place === undefined) return true;
-    if (this.isTaken[place] === true) return false;
-    return (this.isTaken[place] = true);
+    if (this.isVisited[place] === true) return false;
+    return (this.isVisited[place] = true);
   }
 
   private placeOf(identity: RecordIdentity): number | undefined {
