@@ -12,7 +12,7 @@ const start = asLogIndex(0);
 function follow(bytesMax?: number) {
   const cluster = new PlacedLog(1, 30);
   const [node] = cluster.nodes;
-  const backlog = new EntryBacklog(node.source, { bytesMax });
+  const backlog = new EntryBacklog(node.source, { monotonic: () => 0 }, { bytesMax });
   backlog.keepAfter(partition, start);
   const append = async (count: number) => {
     for (let added = 0; added < count; added += 10) {
@@ -52,6 +52,39 @@ describe('the backlog of a rebuild', () => {
     await append(100);
     await expectEntriesAfter(1_000);
     expect(node.replayed.machines).toBe(1);
+  });
+
+  it('lets other tasks run while it copies and supplies many buffered entries', async () => {
+    const cluster = new PlacedLog(1, 2_000);
+    const [node] = cluster.nodes;
+    node.source.keepAfter(partition, start, { readerType: 'watch' });
+    appendWorkload(cluster.log, 0, 1_000);
+    node.applyAll();
+    await cluster.run();
+    // Each entry that is copied or supplied counts as one millisecond.
+    let work = 0;
+    const reduce = (entry) => ((work += 1), entry);
+    const backlog = new EntryBacklog(node.source, { monotonic: () => work }, { reduce });
+    const workPerTurn: number[] = [];
+    const watchTurnsUntil = async (total: number, begin: () => unknown) => {
+      let before = work;
+      void begin();
+      for (let turn = 0; turn < 100; turn += 1) {
+        await new Promise(setImmediate);
+        workPerTurn.push(work - before);
+        before = work;
+      }
+      expect(work).toBe(total);
+    };
+    await watchTurnsUntil(1_000, () => backlog.keepAfter(partition, start));
+    await watchTurnsUntil(2_000, async () => {
+      for (let at = 0; at < 1_000; at = work - 1_000) {
+        const entries = await backlog.read(partition, asLogIndex(at), 64);
+        work += entries.length;
+      }
+    });
+    expect(Math.max(...workPerTurn)).toBeLessThanOrEqual(128);
+    expect(node.replayed.entries).toBe(0);
   });
 
   it('continues after a failed read', async () => {

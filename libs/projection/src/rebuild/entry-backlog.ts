@@ -1,6 +1,7 @@
 import type { AppliedEntry, RecordChange } from '@metad/eventsourcing';
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { ProjectionVersion } from '../processor/projection-version.js';
+import { TimeSlicer } from '../processor/time-slicer.js';
 import { EntryQueue } from './entry-queue.js';
 import type { RebuildPorts } from './rebuild-ports.js';
 
@@ -8,7 +9,9 @@ import type { RebuildPorts } from './rebuild-ports.js';
 const backlogBytesMax = 64 * 1024 * 1024;
 /** Average number of new entries per partition at which the backlog should be applied. */
 const drainEntries = 250;
-const readEntriesMax = 512;
+const readEntriesMax = 64;
+/** In shorter slices, the backlog would fall behind the log of a saturated node. */
+const sliceMs = 20;
 
 /**
  * Returns the part of an entry that a projection needs. Otherwise each of the rebuilds that run
@@ -42,13 +45,16 @@ export class EntryBacklog {
   private bytes = 0;
   private entriesSinceDrain = 0;
   private unsubscribe: (() => void) | null = null;
+  private readonly readSlices: TimeSlicer;
   private readonly bytesMax: number;
   private readonly reduce: (entry: AppliedEntry) => AppliedEntry;
 
   constructor(
     private readonly source: RebuildPorts['source'],
+    private readonly clock: Pick<Clock, 'monotonic'>,
     { bytesMax = backlogBytesMax, reduce = (entry: AppliedEntry) => entry } = {},
   ) {
+    this.readSlices = new TimeSlicer(clock, sliceMs);
     this.bytesMax = bytesMax;
     this.reduce = reduce;
   }
@@ -80,7 +86,11 @@ export class EntryBacklog {
     entriesMax: number,
   ): Promise<readonly AppliedEntry[]> {
     const kept = this.peek(partition, after, entriesMax);
-    if (kept !== null) return kept;
+    if (kept !== null) {
+      // Unlike a replay, a series of reads from memory would never reach the event loop.
+      if (this.readSlices.isOver) await this.readSlices.next();
+      return kept;
+    }
     this.unsubscribe ??= this.subscribe();
     const entries = await this.source.read(partition, after, entriesMax, this.reader);
     // A replay ends at the oldest buffered entries, which are about to be evicted, so following
@@ -140,8 +150,10 @@ export class EntryBacklog {
     const queue = this.queues.get(partition);
     if (!queue || this.collecting.has(queue)) return;
     this.collecting.add(queue);
+    const slices = new TimeSlicer(this.clock, sliceMs);
     try {
       while (
+        this.queues.get(partition) === queue &&
         this.bytes < this.bytesMax &&
         queue.end < source.head(partition) &&
         this.isBuffered(partition, queue.end)
@@ -150,6 +162,7 @@ export class EntryBacklog {
         if (entries.length === 0 || this.queues.get(partition) !== queue) return;
         this.append(queue, entries);
         source.keepAfter?.(partition, queue.end, reader);
+        if (slices.isOver) await slices.next();
       }
     } catch {
       // The rebuild reads these entries from the source, and handles the error if it recurs.

@@ -84,7 +84,7 @@ export class RebuildWriter {
     private readonly options: RebuildOptions,
     private readonly targets: RebuildTargets,
   ) {
-    this.backlog = new EntryBacklog(ports.source, {
+    this.backlog = new EntryBacklog(ports.source, ports.clock, {
       reduce: (entry) => reduceEntry(entry, version),
     });
     const read: EntryReader['read'] = async (partition, after, entriesMax, reader) => {
