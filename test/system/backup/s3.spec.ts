@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 import {
   CreateBucketCommand,
   DeleteObjectCommand,
@@ -23,8 +23,10 @@ import { readManifest } from '@metad/backup/read/open-backup.js';
 import { verifyBackup } from '@metad/backup/read/verify-backup.js';
 import { resolveStagingDirectory } from '@metad/backup/s3/s3-backup-location.js';
 import { S3ObjectClient } from '@metad/backup/s3/s3-object-client.js';
+import { S3UploadLock } from '@metad/backup/s3/s3-upload-lock.js';
 import { InMemoryBackupSource } from '@metad/backup/testing/in-memory-backup-source.js';
 import { TrackedBackup } from '@metad/backup/tracked-backup.js';
+import { eventually } from '../../fixtures/eventually.js';
 import { describeWith } from '../../fixtures/needs.js';
 import {
   missingS3Server,
@@ -108,7 +110,7 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
     answer(403, ({ method, url = '' }) => method === 'PUT' && url.includes('backup.json'));
     await expect(make('one', keepMs)).rejects.toThrow();
     await expect(verify()).resolves.toEqual(first);
-    answer(403, ({ method }) => method === 'DELETE');
+    answer(403, ({ method, url = '' }) => method === 'DELETE' && !url.includes('/locks/'));
     await expect(make('two', keepMs)).rejects.toThrow();
     expect((await verify()).partitions[1]?.last).toBe(35);
     expect(await storedNames()).toContain(archiveOf(first));
@@ -131,6 +133,112 @@ describeWith(missingS3Server(), 'a backup in S3', () => {
     expect((await verify()).partitions[1]?.last).toBe(26);
     expect(await storedNames()).toEqual(namesOf(made));
     expect(cluster.noted).toBe(cluster.log.now);
+  });
+
+  it('stays whole if a second machine makes a backup during an upload', async () => {
+    await make('one', 20_000);
+    cluster.write(25);
+    const writes: string[] = [];
+    let finishFirst: (() => void) | undefined;
+    let hasWithdrawn = false;
+    store.intercept = ({ method, url = '' }, response, forward) => {
+      if (url.includes('/locks/')) hasWithdrawn ||= finishFirst && method === 'DELETE';
+      else if (finishFirst && method !== 'GET') writes.push(url);
+      if (finishFirst || method !== 'PUT' || !url.includes('backup.json')) return false;
+      finishFirst = () =>
+        void forward().then((reply) => reply.pipe(response.writeHead(200, reply.headers)));
+      return true;
+    };
+    const first = make('one', 20_000);
+    await eventually('the first run sends its manifest', () => finishFirst);
+    cluster.write(25);
+    const second = make('two', 20_000).catch((error) => error);
+    await eventually('the second run waits', () => hasWithdrawn);
+    expect(writes).toEqual([]);
+    finishFirst?.();
+    expect(await second).toMatchObject({
+      code: 'BACKUP_INCOMPLETE',
+      message: expect.stringContaining('another process wrote a backup'),
+    });
+    await expect(verify()).resolves.toEqual(await first);
+    const made = await make('two', 20_000);
+    await expect(verify()).resolves.toEqual(made);
+    expect(await storedNames()).toEqual(namesOf(made));
+  });
+
+  describe('the lock of an upload', () => {
+    const otherLock = `locks/${randomUUID()}.metad-upload`;
+    let now: number;
+    let timer: (() => void) | undefined;
+    const clock = {
+      now: () => now,
+      monotonic: () => now,
+      after: (_, callback) => {
+        timer = callback;
+        return () => (timer = undefined);
+      },
+    };
+    const createLock = () => new S3UploadLock(new S3ObjectClient(Bucket, prefix), place(), clock);
+
+    /** Lets `ms` pass, and calls the timer once the lock has set one. */
+    async function pass(ms: number) {
+      await eventually('the lock sets a timer', () => timer);
+      const due = timer;
+      [now, timer] = [now + ms, undefined];
+      due?.();
+    }
+
+    beforeEach(() => {
+      [now, timer] = [0, undefined];
+    });
+
+    it('gives up waiting for a run that keeps its lock', async () => {
+      await put(otherLock, 'x');
+      const failure = createLock()
+        .hold(() => Promise.reject(new Error('the lock was taken')))
+        .catch((error) => error);
+      await pass(140_000);
+      expect((await failure).message).toBe(`another process is writing a backup to ${place()}`);
+      expect(await storedNames()).toEqual([otherLock]);
+    });
+
+    it('removes the expired lock of a killed run, and no other object', async () => {
+      for (const name of [otherLock, 'locks/notes.txt']) await put(name, 'x');
+      store.intercept = ({ url = '' }, response, forward) => {
+        if (!url.includes('list-type')) return false;
+        void forward().then(async (reply) => {
+          const written = new RegExp(`(?<=${otherLock}</Key><LastModified>)\\d{4}`);
+          response.end((await text(reply)).replace(written, '2001'));
+        });
+        return true;
+      };
+      const made = await make();
+      expect(await storedNames()).toEqual([...namesOf(made), 'locks/notes.txt'].sort());
+    });
+
+    it('is held as long as it is renewed, and stays lost after a lapse', async () => {
+      const lock = createLock();
+      const isHeldAfter = async (ms: number) => {
+        await pass(ms);
+        await eventually('the renewal ends', () => timer);
+        try {
+          lock.requireHeld();
+          return true;
+        } catch (error) {
+          expect(error.message).toContain('could not be renewed in time');
+          return false;
+        }
+      };
+      await lock.hold(async () => {
+        for (let count = 0; count < 3; count += 1) expect(await isHeldAfter(60_000)).toBe(true);
+        answer(403, ({ method }) => method === 'PUT');
+        expect(await isHeldAfter(60_000)).toBe(true);
+        expect(await isHeldAfter(60_000)).toBe(false);
+        store.intercept = () => false;
+        expect(await isHeldAfter(1)).toBe(false);
+      });
+      expect(await storedNames()).toEqual([]);
+    });
   });
 
   it('deletes obsolete backup files and no other objects', async () => {

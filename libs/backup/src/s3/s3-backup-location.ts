@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { systemClock } from '@metad/client/wire/system-clock.js';
 import { realFileSystem, writeFileAtomically } from '@metad/raft';
 import { hashFile, type FileSizeAndChecksum } from '../file-hash.js';
 import {
@@ -13,6 +14,7 @@ import {
   type BackupManifest,
 } from '../manifest.js';
 import type { S3ObjectClient } from './s3-object-client.js';
+import { S3UploadLock } from './s3-upload-lock.js';
 
 /**
  * Returns the local directory in which a backup is assembled. A backup to a local path is assembled
@@ -124,6 +126,15 @@ export class S3BackupLocation {
    * `checksContent`, also reads the stored files and replaces the damaged ones.
    */
   async send(folder: string, checksContent = false): Promise<void> {
+    const lock = new S3UploadLock(await this.objects(), this.address, systemClock);
+    await lock.hold(() => this.sendUnder(lock, folder, checksContent));
+  }
+
+  private async sendUnder(
+    lock: S3UploadLock,
+    folder: string,
+    checksContent: boolean,
+  ): Promise<void> {
     const objects = await this.objects();
     await this.requireUnchangedManifest();
     const held = this.seen === null ? {} : verifyAndParseManifest(this.seen, this.secret).files;
@@ -134,7 +145,9 @@ export class S3BackupLocation {
       const isStored = held[name]?.sha256 === file.sha256 && before.get(name) === file.bytes;
       const path = join(folder, name);
       const isSound = isStored && (!checksContent || (await this.isIntact(name, path, file)));
-      if (!isSound) await this.upload(name, path, file);
+      if (isSound) continue;
+      lock.requireHeld();
+      await this.upload(name, path, file);
     }
     const stored = await this.listFileSizes();
     for (const [name, { bytes }] of Object.entries(files)) {
@@ -143,10 +156,13 @@ export class S3BackupLocation {
       throw new BackupFault(message, { code: 'BACKUP_INCOMPLETE' });
     }
     await this.requireUnchangedManifest();
+    lock.requireHeld();
     await objects.writeText(MANIFEST_FILE_NAME, sealed);
     this.seen = sealed;
     for (const name of stored.keys()) {
-      if (!Object.hasOwn(files, name)) await objects.remove(name);
+      if (Object.hasOwn(files, name)) continue;
+      lock.requireHeld();
+      await objects.remove(name);
     }
   }
 
@@ -183,7 +199,7 @@ export class S3BackupLocation {
     const objects = await this.objects();
     const sizes = new Map<string, number>();
     for (const folder of BACKUP_FOLDERS) {
-      for await (const [name, bytes] of objects.list(`${folder}/`)) {
+      for await (const { name, bytes } of objects.list(`${folder}/`)) {
         if (BACKUP_FILE_PATH.test(name)) sizes.set(name, bytes);
       }
     }

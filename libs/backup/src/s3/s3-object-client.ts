@@ -28,6 +28,13 @@ const connectMsMax = 10_000;
 /** An attempt fails if its connection transfers nothing for this long. */
 const silenceMsMax = 60_000;
 
+interface ListedObject {
+  readonly name: string;
+  readonly bytes: number;
+  /** Milliseconds since the epoch, by the clock of the store. */
+  readonly modifiedAt: number;
+}
+
 /**
  * Accesses the objects under `s3://bucket/prefix`, using only calls that every S3-compatible store
  * supports. Transient failures are retried. Any other failure of the store throws `BackupFault`.
@@ -85,13 +92,14 @@ export class S3ObjectClient {
       .catch(this.failure('remove', name));
   }
 
-  /** Yields the name and size of each object whose name starts with `start`. */
-  async *list(start: string): AsyncGenerator<readonly [name: string, bytes: number]> {
+  /** Yields each object whose name starts with `start`. */
+  async *list(start: string): AsyncGenerator<ListedObject> {
     const { client, bucket, prefix } = this;
     const pages = paginateListObjectsV2({ client }, { Bucket: bucket, Prefix: prefix + start });
     try {
       for await (const { Contents = [] } of pages) {
-        for (const { Key = '', Size = 0 } of Contents) yield [Key.slice(prefix.length), Size];
+        for (const { Key = '', Size = 0, LastModified } of Contents)
+          yield { name: Key.slice(prefix.length), bytes: Size, modifiedAt: Number(LastModified) };
       }
     } catch (error) {
       this.failure('list', start)(error);
