@@ -78,7 +78,7 @@ const GOLDEN_FILE_OF = {
 const featuresUpTo = (last: number) =>
   Object.entries(LEVEL_OF).filter(([, level]) => level <= last);
 
-it.each([5, 6, 7, 8, 9, 10])(
+it.each([5, 6, 7, 8, 9, 10, 11])(
   'neither moves a feature of level %i nor adds one to it',
   async (level) => {
     const features = Object.fromEntries(featuresUpTo(level));
