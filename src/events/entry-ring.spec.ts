@@ -24,6 +24,17 @@ function ringWith(marks: ReaderPositions) {
 }
 
 describe('entries in memory', () => {
+  it.each([
+    [32, 'no reader', false],
+    [100, 'a reader', true],
+  ])('include %d of 100 large batches if %s needs them', (kept, _, isNeeded) => {
+    const ring = new EntryRing(undefined, () => isNeeded);
+    const changes = new Array(1_000);
+    for (let index = 1; index <= 100; index += 1)
+      ring.push({ partition: one, index, changes } as never, 500);
+    expect(ring.head(one) - ring.lowestCursor(one)).toBe(kept);
+  });
+
   it('cover the last 8 s for watches that resume, except under heavy load', () => {
     let now = 0;
     const ring = new EntryRing(
@@ -34,7 +45,7 @@ describe('entries in memory', () => {
     const countKeptAt = (perSecond: number, seconds = 20): number => {
       for (let left = perSecond * seconds; left > 0; left -= 1) {
         now += 1_000 / perSecond;
-        ring.push({ partition: one, index: ring.head(one) + 1 } as never, 500);
+        ring.push({ partition: one, index: ring.head(one) + 1, changes: [] } as never, 500);
       }
       return ring.head(one) - ring.lowestCursor(one);
     };

@@ -43,6 +43,12 @@ type IsEntryNeeded = (partition: PartitionId, index: number) => boolean;
 const evictionsPerPushMax = 4;
 
 /**
+ * Entries that no reader needs are evicted while the buffer has more changes than this. A change takes
+ * up to a kilobyte of the heap, so a few seconds of batches would lengthen every full garbage collection.
+ */
+const spareChangesMax = 32_768;
+
+/**
  * An in-memory ring buffer of the newest applied log entries of all partitions on a node. An entry
  * is kept while a reader still needs it. When the buffer is full, the oldest entry of any partition
  * is evicted anyway. A reader that needs an evicted entry gets it by replaying the log.
@@ -50,15 +56,17 @@ const evictionsPerPushMax = 4;
 export class EntryRing {
   private readonly tails = new Map<PartitionId, Tail>();
   /**
-   * The partition of each buffered entry, indexed by ring buffer slot. The parallel array `sizes`
-   * holds each entry's size in bytes.
+   * The partition of each buffered entry, indexed by ring buffer slot. The parallel arrays hold
+   * each entry's size in bytes and its number of changes.
    */
   private readonly owners: (Tail | undefined)[];
   private readonly sizes: Int32Array;
+  private readonly changeCounts: Int32Array;
   private readonly recentEntryCounter: RecentEntryCounter;
   private oldest = 0;
   private count = 0;
   private bytes = 0;
+  private changes = 0;
 
   constructor(
     private readonly limits: EntryRingLimits = defaultEntryRingLimits,
@@ -68,6 +76,7 @@ export class EntryRing {
     this.recentEntryCounter = new RecentEntryCounter(limits.recentEntriesMax ?? 0, monotonic);
     this.owners = new Array<Tail | undefined>(limits.entriesMax);
     this.sizes = new Int32Array(limits.entriesMax);
+    this.changeCounts = new Int32Array(limits.entriesMax);
   }
 
   /**
@@ -96,8 +105,10 @@ export class EntryRing {
     const slot = (this.oldest + this.count) % this.limits.entriesMax;
     this.owners[slot] = tail;
     this.sizes[slot] = bytes;
+    this.changeCounts[slot] = entry.changes.length;
     this.count += 1;
     this.bytes += bytes;
+    this.changes += entry.changes.length;
     this.recentEntryCounter.countEntry();
     this.evictConsumed(evictionsPerPushMax);
   }
@@ -187,8 +198,8 @@ export class EntryRing {
    * not in the CPU cache.
    */
   private isOldestUnwanted(): boolean {
-    if (this.count <= this.limits.entriesMin) return false;
-    if (this.count <= this.recentEntryCounter.entriesToKeep) return false;
+    const spareEntries = Math.max(this.limits.entriesMin, this.recentEntryCounter.entriesToKeep);
+    if (this.count <= spareEntries && this.changes <= spareChangesMax) return false;
     const tail = this.owners[this.oldest];
     if (tail === undefined || tail.skipped === tail.entries.length) return true;
     return !this.isNeeded(tail.partition, cursorBefore(tail) + 1);
@@ -197,6 +208,7 @@ export class EntryRing {
   private evict(): void {
     const tail = this.owners[this.oldest];
     this.bytes -= this.sizes[this.oldest] ?? 0;
+    this.changes -= this.changeCounts[this.oldest] ?? 0;
     this.owners[this.oldest] = undefined;
     this.oldest = (this.oldest + 1) % this.limits.entriesMax;
     this.count -= 1;

@@ -201,17 +201,15 @@ interface CommandAttachment {
 }
 
 /** Estimated memory overhead of an applied entry, in addition to its data. */
-const ENTRY_BYTES_MIN = 1_024;
-/** The overhead of each record in an entry's changes. In a batch, it is several times the data. */
-const RECORD_BYTES = 512;
+const ENTRY_BYTES = 1_024;
 
 /**
  * A partition state machine that notifies a listener of applied entries and restored snapshots, and
  * updates the traces and prepares the replies of commands.
  */
 class NotifyingMachine extends PartitionStateMachine {
-  /** The size of the data of the entry that is being applied. */
-  private dataBytes = 0;
+  /** Estimated memory size of the entry that is being applied. */
+  private entryBytes = 0;
   private droppedBefore = 0;
 
   constructor(
@@ -225,13 +223,9 @@ class NotifyingMachine extends PartitionStateMachine {
     // An applied entry keeps both its command and the record versions that it replaced in memory.
     // It also keeps the inputs of declared commands, which the entry that commits a part does not contain.
     const sink = (entry: AppliedEntry): void => {
-      let bytes = this.dataBytes + this.records.dropped - this.droppedBefore;
-      let records = 0;
-      for (const change of entry.changes) {
-        bytes += inputBytesOf(change);
-        records += change.before === null || change.after === null ? 1 : 2;
-      }
-      listener.applied(entry, bytes + Math.max(ENTRY_BYTES_MIN, records * RECORD_BYTES));
+      let bytes = this.entryBytes + this.records.dropped - this.droppedBefore;
+      for (const change of entry.changes) bytes += inputBytesOf(change);
+      listener.applied(entry, bytes);
     };
     super({ partition: id, registry, levels, sink, hashSeed });
   }
@@ -240,7 +234,7 @@ class NotifyingMachine extends PartitionStateMachine {
     const attached = attachment as CommandAttachment | undefined;
     const { kinds } = this;
     attached?.trace?.committed(entry.index);
-    this.dataBytes = entry.data.length;
+    this.entryBytes = ENTRY_BYTES + entry.data.length;
     this.droppedBefore = this.records.dropped;
     const result =
       this.hooks.onWork === null
