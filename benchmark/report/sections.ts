@@ -57,7 +57,7 @@ export const SECTIONS: readonly Section[] = [
       'CPU use is the sum of three idle nodes over the same 30 s, beginning 45 s after their start. ' +
       'It does not include PostgreSQL. Memory is the resident set of the largest node a minute ' +
       'after 100,000 records were inserted at the highest rate. The peak is the largest resident set ' +
-      'that any node had until then.',
+      'that any node had until then. The nodes run with `MALLOC_ARENA_MAX=1`, as in the image.',
     figures: [
       ['metad, 8 partitions: idle', 'CPU, metad', '% of a core'],
       ['metad, 1024 partitions: idle', 'CPU, metad with 1,024 partitions', '% of a core'],
@@ -512,7 +512,8 @@ export const SECTIONS: readonly Section[] = [
     method:
       'One node of each build has 300,000 placements and 600,000 moves, and they take turns with the default rebuilds. ' +
       'A client meanwhile sends a lookup and a move every 10 ms. Under saturation, the log begins with 10,000 placements and ' +
-      '20,000 moves, and 256 moves are outstanding for at most a minute. The figures are medians of three pairs.',
+      '20,000 moves, and 256 moves are outstanding for at most a minute. The figures are medians of three pairs.\n\n' +
+      'The node and PostgreSQL share a disk. The slowest writes wait for their fsync while the pages of the new table are written to that disk.',
     grid: {
       subjects: ['placement', 'history'].flatMap((table): NameAndLabel[] => [
         [`probed ${table}, this build`, `\`${table}\``],
@@ -591,16 +592,6 @@ export const SECTIONS: readonly Section[] = [
     ],
   },
   {
-    what: 'trimming',
-    group: 'administration',
-    title: 'Cost of trimming',
-    method:
-      'Updates go to 10,000 records, with tables and 256 commands outstanding, in two paired ' +
-      'rounds of 90 s. The retention period is 8 s, the shortest that a policy allows. The ' +
-      'measurement begins after four periods, and is longer than the rest between two passes.',
-    figures: [['relative throughput with trimming', 'Throughput, relative to no policy', '']],
-  },
-  {
     what: 'backup',
     group: 'administration',
     title: 'Backup and restore',
@@ -609,57 +600,6 @@ export const SECTIONS: readonly Section[] = [
       ['backup made', 'Time to create the backup', 's'],
       ['the second in the first', 'Throughput during the backup, relative to normal', ''],
       ['restored to ready', 'Time from the start of a restore until ready', 's'],
-    ],
-  },
-  {
-    what: 'layout-change',
-    group: 'administration',
-    title: 'A change of the layout',
-    method:
-      'A restore gathers a spread namespace of one node without tables. The pause runs from `pause-writes` until the ' +
-      'restored node is ready. Each change is a put to one of 10,000 records. Memory is the peak of the restore.',
-    figures: [],
-    grid: {
-      subjects: [
-        ['100000 changes', '100,000 changes'],
-        ['1000000 changes', '1,000,000 changes'],
-        ['100000 records', '100,000 records, with `--drop-history`'],
-      ],
-      figures: [
-        ['pause', 'Pause, s'],
-        ['restore', 'Restore, s'],
-        ['peak memory', 'Memory, MB'],
-      ],
-    },
-  },
-  {
-    what: 'placement',
-    group: 'sizing',
-    title: 'Replica placement',
-    method:
-      'A new cluster of six nodes with replication factor 3 is compared with three nodes. Each ' +
-      'holds 1,000,000 records, has no tables, and gets updates with 256 commands outstanding. ' +
-      'Memory is that of the fullest node. The three nodes use the default, in which one node leads ' +
-      'all partitions.',
-    figures: [
-      ['relative memory for records, six nodes', 'Memory for records, relative to three nodes', ''],
-      ['relative memory in use, six nodes', 'All memory in use, relative to three nodes', ''],
-      [
-        'CPU of the busiest node, three nodes',
-        'CPU time per command on the busiest of three nodes',
-        'µs',
-      ],
-      [
-        'relative CPU of the busiest node, three nodes with leaders apart',
-        'Three nodes with `METAD_LEADERS=apart`, relative to that time',
-        '',
-      ],
-      ['relative CPU of the busiest node, six nodes', 'Six nodes, relative to that time', ''],
-      [
-        'relative CPU of the busiest node, six nodes with twice the load',
-        'Six nodes with 512 outstanding, relative to that time',
-        '',
-      ],
     ],
   },
   {
