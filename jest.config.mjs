@@ -6,7 +6,7 @@ const set = process.env.METAD_TEST_SET;
 
 const ROOTS = ['src', 'libs', 'tools', 'test', 'examples', 'benchmark'];
 
-/** Patterns for the paths of the suites that need more than Node, or take more than a few seconds. */
+/** Patterns for the paths of the suites that need more than Node, or whose tests take over a second. */
 const SYSTEM_ONLY = '<rootDir>/(test/system|examples)/|\\.(system|core|machine)\\.spec\\.ts$';
 const LEFT_OUT = {
   quick: [SYSTEM_ONLY],

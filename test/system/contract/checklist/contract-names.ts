@@ -120,7 +120,7 @@ export const ERRORS: Readonly<Record<string, ErrorRow>> = {
 export const SHOWN_ELSEWHERE: Readonly<Record<string, string>> = {
   QUOTA_EXCEEDED: 'libs/state-machine/src/checks/quota.spec.ts',
   RESTORING: 'test/system/projection/postgres/database.spec.ts',
-  STORAGE_FULL: 'src/command/command-proposer.spec.ts',
+  STORAGE_FULL: 'src/command/command-proposer.system.spec.ts',
 };
 
 /** Fields of each watch message. `?` marks an optional field. */

@@ -1,3 +1,4 @@
+// @covers libs/backup libs/state-machine
 import { randomUUID } from 'node:crypto';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';

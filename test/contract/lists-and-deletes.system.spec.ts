@@ -1,3 +1,4 @@
+// @covers libs/client libs/kinds
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { FILTER_VALUES_MAX } from '@metad/kinds';

@@ -1,3 +1,4 @@
+// @covers libs/kinds libs/state-machine
 import { Readable } from 'node:stream';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';

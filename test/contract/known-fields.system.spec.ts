@@ -1,3 +1,4 @@
+// @covers libs/client libs/kinds libs/metactl
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { CommandBus, CqrsModule } from '@nestjs/cqrs';
