@@ -595,7 +595,8 @@ export const SECTIONS: readonly Section[] = [
     what: 'backup',
     group: 'administration',
     title: 'Backup and restore',
-    method: 'The cluster holds 1,000,000 records and has 256 commands outstanding, without tables.',
+    method:
+      'The cluster holds 1,000,000 records and has 256 commands outstanding, without tables. The normal throughput is measured before and after the backup, so the ratio includes any change in the speed of the machine.',
     figures: [
       ['backup made', 'Time to create the backup', 's'],
       ['the second in the first', 'Throughput during the backup, relative to normal', ''],
