@@ -5,7 +5,7 @@ import { bootsMachines, type Suite } from './suites.js';
 
 /**
  * The limit for the sum of the times of a part's suites. Three suites run at once, so with the
- * installation a part takes under 45 minutes.
+ * installation a part takes under 45 minutes. The times leave out the earlier releases that `--all` adds.
  */
 export const partSecondsMax = 6_500;
 
