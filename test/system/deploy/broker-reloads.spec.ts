@@ -86,7 +86,8 @@ describeWith(missingNatsServer(), "reloads of the broker's file", () => {
       for (const machine of machines) expect(await machine.update(options)).toBe(true);
       await eventually('the route is back', async () => {
         const probe = await open({ ...passwordOf('app'), inboxPrefix: '_INBOX.prod' });
-        return probe.request('metad.v1.query.prod.GetSite', '{"name":"web"}', patient);
+        // A request gets no reply while the brokers exchange their subscriptions, so it must time out.
+        return probe.request('metad.v1.query.prod.GetSite', '{"name":"web"}', { timeout: 1_000 });
       });
       app = await openService('app', 'prod');
     }
