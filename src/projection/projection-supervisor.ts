@@ -1,6 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { PeriodicTask, type PartitionId } from '@metad/foundation';
 import {
+  isCompiledInProjection,
   liveProjectionVersions,
   describeFailure,
   areProjectionTablesWritable,
@@ -63,13 +64,6 @@ export const OPERATOR_PAUSE_STOP_REASON: ProjectionStopReason = {
  */
 export const canBePaused = ({ fault }: ProjectionVersion): boolean =>
   fault === null || (!isFixedByRebuild(fault) && fault.kind !== 'ahead' && fault.kind !== 'paused');
-
-/**
- * Returns true if a projection is defined in code, and false if it belongs to a record kind that
- * was declared at runtime.
- */
-export const isCompiledInProjection = ({ applied }: ProjectionDefinition): boolean =>
-  (applied?.since ?? null) === null;
 
 /**
  * Returns true if, for every projection that is defined in code, the tables in use match the

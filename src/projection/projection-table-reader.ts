@@ -10,6 +10,7 @@ import {
 import {
   describeFailure,
   findViewSubstitute,
+  isCompiledInProjection,
   quoteIdentifier,
   type ProjectionDefinition,
   type SqlDatabase,
@@ -24,7 +25,6 @@ import {
 } from '@metad/projection';
 import type { DatabaseFailureMonitor } from './database-failure-monitor.js';
 import type { DatabaseLinkMonitor } from './database-link-monitor.js';
-import { isCompiledInProjection } from './projection-supervisor.js';
 import { isMissingSchemaObjectError } from './schema/projection-schema.js';
 
 /** The resources that queries use while the database is open. */

@@ -339,6 +339,41 @@ describe('a kind that is removed', () => {
     expect(changes).toHaveLength(3);
   });
 
+  it('does not close the other tables of a node that learns of the removal late', async () => {
+    const kindsOfPeer = (kinds = new KnownKinds());
+    apply(pool, rack);
+    kinds = new KnownKinds();
+    apply(pool, rack);
+    begin();
+    put('a');
+    await node.settled();
+    const { schema, log, leaderOf, projections } = node;
+    const { session } = projections;
+    const options = { url: postgres.url, schema, log, leaderOf };
+    const ended = others();
+    const findTable = async () => (await node.sql(`SELECT to_regclass('gpu_pool')::oid`))[0];
+    const dropped = await findTable();
+    const applied = [kindsOfPeer.now.find('rack')];
+    kindsOfPeer.learn({ kinds: { generation: 2, applied } });
+    const peer = new ProjectedNode({ ...options, node: 'n2', kinds: kindsOfPeer });
+    try {
+      await eventually('the peer shows the removal', () =>
+        peer.projections.shows(kindsOfPeer.now, patienceMs),
+      );
+    } finally {
+      await peer.stop();
+    }
+    // The node cannot tell the removal from a loss of the table, so it builds the table again.
+    await eventually('the table is back', async () => (await pools()).length === 1);
+    expect(await findTable()).not.toEqual(dropped);
+    apply(rack);
+    await shown();
+    await ended();
+    expect(await left()).toEqual([]);
+    expect(projections.session === session).toBe(true);
+    await node.proven();
+  });
+
   it('keeps its table until the node knows that the kind was removed', async () => {
     kinds = new KnownKinds();
     apply(rack);

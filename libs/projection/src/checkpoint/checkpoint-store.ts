@@ -11,6 +11,7 @@ import {
   FencedError,
   type CheckpointUpdate,
 } from './checkpoint.js';
+import { isCompiledInProjection } from '../handler/projection-handler.js';
 import {
   JOIN_VERSION_KEYS,
   versionKeyValues,
@@ -179,6 +180,23 @@ export function followLiveTableStates(
 }
 
 /**
+ * Stops the versions of applied kinds that have no live tables, and returns their names. A node
+ * that learns of a kind's removal earlier drops those tables, which is no loss of commits. If the kind
+ * still exists, the fault causes a rebuild.
+ */
+export function stopDroppedVersions(
+  rows: readonly LiveTableState[],
+  versions: readonly ProjectionVersion[],
+): readonly string[] {
+  const dropped = versions.filter(
+    ({ name, definition }) =>
+      !isCompiledInProjection(definition) && !rows.some(({ projection }) => projection === name),
+  );
+  for (const version of dropped) version.fault = DROPPED;
+  return dropped.map(({ name }) => name);
+}
+
+/**
  * Checks that the database still holds everything that this node wrote. Throws `DatabaseWentBack`
  * if a projection's stored checkpoints are lower than this node remembers, or if the projection has
  * no live tables. Higher checkpoints or a different table version are not errors, because other
@@ -295,6 +313,8 @@ export const REPLACED: ProjectionStopReason = {
   kind: 'ahead',
   reason: 'another node has activated a different version of the tables',
 };
+
+const DROPPED: ProjectionStopReason = { kind: 'missing', reason: 'the tables have been dropped' };
 
 function setCursor(version: ProjectionVersion, row: CheckpointRow): void {
   const digest = digestOf(row);

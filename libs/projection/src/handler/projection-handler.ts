@@ -97,3 +97,10 @@ export interface ProjectionDefinition {
   /** Returns true once the tables should have their `wideViews`, even if no row needs them yet. */
   readonly needsWideViews?: () => boolean;
 }
+
+/**
+ * Returns true if a projection is defined in code, and false if it belongs to a record kind that
+ * was declared at runtime.
+ */
+export const isCompiledInProjection = ({ applied }: ProjectionDefinition): boolean =>
+  (applied?.since ?? null) === null;

@@ -7,6 +7,7 @@ import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
 import {
   checkForLostCommits,
   followLiveTableStates,
+  stopDroppedVersions,
   loadProjectionCursors,
   readLiveTableStates,
   REPLACED,
@@ -291,7 +292,9 @@ export class ProjectionProcessor {
     this.confirmedAt = clock.monotonic();
     const remembered = this.isLoaded ? this.checkpointCache.remembered(this.live) : [];
     const states = await readLiveTableStates(database);
-    checkForLostCommits(states, remembered);
+    const dropped = stopDroppedVersions(states, this.live);
+    const kept = remembered.filter(({ projection }) => !dropped.includes(projection));
+    checkForLostCommits(states, kept);
     if (followLiveTableStates(states, this.live)) this.reload = true;
     const running = this.live.filter(({ fault }) => fault === null);
     const areMixed = running.some((one) => one.isWhole) && running.some((one) => !one.isWhole);

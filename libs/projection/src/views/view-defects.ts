@@ -6,7 +6,10 @@
  * comparison. The view and the declared query are therefore compared by their plans, which name every
  * table, condition and expression. No row is read, so the cost does not depend on the size of a table.
  */
-import type { ProjectionDefinition } from '../handler/projection-handler.js';
+import {
+  isCompiledInProjection,
+  type ProjectionDefinition,
+} from '../handler/projection-handler.js';
 import { sqlStateOf, type SqlDatabase, type SqlSession } from '../postgres/sql-database.js';
 import { describeFailure } from '../processor/delivery.js';
 import { quoteIdentifier } from '../table/statements.js';
@@ -117,13 +120,13 @@ export async function repairFurtherViews(
 
 async function checkViewsOfTable(
   database: SqlDatabase,
-  { applied }: ProjectionDefinition,
+  definition: ProjectionDefinition,
   table: ProjectionTableDefinition,
   version: number,
 ): Promise<readonly string[]> {
   // A view with a feed shows another table on purpose, until it can be replaced.
   if (await hasViewFeed(database, table)) return [];
-  const isApplied = (applied?.since ?? null) !== null;
+  const isApplied = !isCompiledInProjection(definition);
   const columns = isApplied ? await listSettledColumns(database, table) : undefined;
   const source = quoteIdentifier(tableName(table, version));
   const defects = [
