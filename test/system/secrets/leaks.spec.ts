@@ -385,8 +385,10 @@ describe.each(NAMESPACES)('the %s namespace', (namespace) => {
     );
 
     await cluster.settled();
+    // Whoever knows the other lines of the input can compute its id.
+    const { inputId } = JSON.parse(readFileSync(flags[1], 'utf8'));
     const isKnown = async (line, number) => {
-      const id = deriveCommandId(`${PLANTED}\n${number}\n${JSON.stringify(line)}`);
+      const id = deriveCommandId(`${inputId}\0${PLANTED}\n${number}\n${JSON.stringify(line)}`);
       return (await tablesHolding(cluster.database.url, '%', id)).length > 0;
     };
     expect([await isKnown(secret, 1), await isKnown(plain, 2)]).toEqual([false, true]);
