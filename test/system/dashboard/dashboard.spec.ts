@@ -231,7 +231,8 @@ inBrowser('a rebuild', () => {
     await page.getByRole('button', { name: 'Actions for history' }).click();
     await page.getByRole('button', { name: /^Rebuild/ }).click();
     await page.getByLabel('Maximum rows per second').fill('20');
-    await page.getByText(/rebuild history --node n\d --source log --throttle 20/).waitFor();
+    expect(await page.getByLabel(/^Source/).inputValue()).toBe('log');
+    await page.getByText(/rebuild history --node n\d --throttle 20/).waitFor();
     await page.getByRole('button', { name: 'Rebuild', exact: true }).click();
     await page.getByRole('button', { name: /^Cancel: Rebuild of history/ }).click();
     await page.getByRole('button', { name: 'Cancel the job' }).click();
