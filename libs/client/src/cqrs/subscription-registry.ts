@@ -213,8 +213,12 @@ function findPair<Item>(
   return null;
 }
 
+/** Sorts the names, because the order of the registrations depends on the version of Nest. */
 const formatNames = (registrations: readonly Registration[]): string =>
-  registrations.map(({ options }) => options.name).join(', ');
+  registrations
+    .map(({ options }) => options.name)
+    .sort()
+    .join(', ');
 
 /** Prefers a subscription with transactions, because the instances share its checkpoint. */
 function chooseOnePerNamespace(owners: readonly Registration[]): readonly Registration[] {
