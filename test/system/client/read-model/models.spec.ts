@@ -94,8 +94,9 @@ describe('a read model', () => {
     const query = () => moves.repository(Assignment).createQueryBuilder('a');
     for (const method of ['insert', 'update', 'delete', 'softDelete', 'restore', 'relation'])
       expect(() => query().clone()[method]()).toThrow(`only reads, so it refuses ${method}`);
-    const deletion = 'DELETE FROM moves_v1.assignment RETURNING id';
-    await expect(query().addCommonTableExpression(deletion, 'gone').getMany()).rejects.toThrow(
+    await rig.sql(`CREATE FUNCTION moves_v1.delete_all() RETURNS boolean LANGUAGE sql
+      AS 'DELETE FROM moves_v1.assignment RETURNING true'`);
+    await expect(query().where('moves_v1.delete_all()').getMany()).rejects.toThrow(
       'read-only transaction',
     );
     const shared = query().take(5);
