@@ -3,6 +3,7 @@ import { PeriodicTask } from '@metad/foundation';
 import {
   DatabaseWentBack,
   describeFailure,
+  isCompiledInProjection,
   JobGroupMember,
   ProjectionJobThrottle,
   ProjectionVersion,
@@ -11,7 +12,7 @@ import {
   VerificationFailed,
   type JobGroup,
 } from '@metad/projection';
-import { saveJob, saveJobOutcome, saveJobProgress, type Job } from './job-store.js';
+import { loadJob, saveJob, saveJobOutcome, saveJobProgress, type Job } from './job-store.js';
 import type { JobOutcome, JobTask } from './job-task.js';
 import type { ProjectionJobDependencies } from './jobs-ports.js';
 import type { ProjectionLookup } from './projection-lookup.js';
@@ -202,6 +203,8 @@ export class ActiveJobs {
         await this.cleaner.tryDrop(job);
         return { state: 'cancelled', reason: null, report: null };
       }
+      if (await this.wasDroppedWithKind(job))
+        return { state: 'cancelled', reason: null, report: null };
       const reason = describeFailure(error);
       this.ports.onTrouble(`${job.kind} of ${job.projection} failed: ${reason}`, error);
       // The database has lost committed rows. Leave the job unfinished: the node reopens the
@@ -210,6 +213,19 @@ export class ActiveJobs {
       const report = error instanceof VerificationFailed ? { verification: error.report } : null;
       return { state: 'failed', reason, report };
     }
+  }
+
+  /**
+   * Returns true if another node has learned of a kind's removal first, and has dropped the kind's tables
+   * and jobs. The job's error is then no sign that the database has lost commits.
+   */
+  private async wasDroppedWithKind({ jobId, projection }: Job): Promise<boolean> {
+    const definition = this.ports.definitions().find(({ name }) => name === projection);
+    if (definition && isCompiledInProjection(definition)) return false;
+    return loadJob(this.ports.database, jobId).then(
+      (stored) => !stored,
+      () => false,
+    );
   }
 
   /** Saves the progress of all running jobs. If the database is unreachable, it is saved later. */

@@ -339,40 +339,54 @@ describe('a kind that is removed', () => {
     expect(changes).toHaveLength(3);
   });
 
-  it('does not close the other tables of a node that learns of the removal late', async () => {
-    const kindsOfPeer = (kinds = new KnownKinds());
-    apply(pool, rack);
-    kinds = new KnownKinds();
-    apply(pool, rack);
-    begin();
-    put('a');
-    await node.settled();
-    const { schema, log, leaderOf, projections } = node;
-    const { session } = projections;
-    const options = { url: postgres.url, schema, log, leaderOf };
-    const ended = others();
-    const findTable = async () => (await node.sql(`SELECT to_regclass('gpu_pool')::oid`))[0];
-    const dropped = await findTable();
-    const applied = [kindsOfPeer.now.find('rack')];
-    kindsOfPeer.learn({ kinds: { generation: 2, applied } });
-    const peer = new ProjectedNode({ ...options, node: 'n2', kinds: kindsOfPeer });
-    try {
-      await eventually('the peer shows the removal', () =>
-        peer.projections.shows(kindsOfPeer.now, patienceMs),
+  it.each([
+    ['no job', null],
+    ['a rebuild', () => node.projections.jobs.rebuild('gpu_pool', fromLog)],
+    ['a verification', () => node.projections.jobs.verify('gpu_pool')],
+  ])(
+    'leaves the other tables open on a node that learns of it late, during %s',
+    async (_, startJob) => {
+      const kindsOfPeer = (kinds = new KnownKinds());
+      apply(pool, rack);
+      kinds = new KnownKinds();
+      apply(pool, rack);
+      begin();
+      put('a');
+      await node.settled();
+      const { schema, log, leaderOf, projections } = node;
+      const { session } = projections;
+      const options = { url: postgres.url, schema, log, leaderOf };
+      const ended = others();
+      const findTable = async () => (await node.sql(`SELECT to_regclass('gpu_pool')::oid`))[0];
+      const dropped = await findTable();
+      await eventually('the first build ends', () => !projections.jobs.isBusy('gpu_pool'));
+      const job = await startJob?.();
+      if (job) await projections.jobs.pause(job.jobId);
+      const applied = [kindsOfPeer.now.find('rack')];
+      kindsOfPeer.learn({ kinds: { generation: 2, applied } });
+      const peer = new ProjectedNode({ ...options, node: 'n2', kinds: kindsOfPeer });
+      try {
+        await eventually('the peer shows the removal', () =>
+          peer.projections.shows(kindsOfPeer.now, patienceMs),
+        );
+      } finally {
+        await peer.stop();
+      }
+      if (job) await projections.jobs.resume(job.jobId);
+      // The node cannot tell the removal from a loss of the table, so it builds the table again.
+      await eventually('the table is back', async () => (await pools()).length === 1);
+      expect(await findTable()).not.toEqual(dropped);
+      expect(await projections.jobs.list()).not.toContainEqual(
+        expect.objectContaining({ jobId: job?.jobId }),
       );
-    } finally {
-      await peer.stop();
-    }
-    // The node cannot tell the removal from a loss of the table, so it builds the table again.
-    await eventually('the table is back', async () => (await pools()).length === 1);
-    expect(await findTable()).not.toEqual(dropped);
-    apply(rack);
-    await shown();
-    await ended();
-    expect(await left()).toEqual([]);
-    expect(projections.session === session).toBe(true);
-    await node.proven();
-  });
+      apply(rack);
+      await shown();
+      await ended();
+      expect(await left()).toEqual([]);
+      expect(projections.session === session).toBe(true);
+      await node.proven();
+    },
+  );
 
   it('keeps its table until the node knows that the kind was removed', async () => {
     kinds = new KnownKinds();

@@ -200,7 +200,7 @@ export function stopDroppedVersions(
  * Checks that the database still holds everything that this node wrote. Throws `DatabaseWentBack`
  * if a projection's stored checkpoints are lower than this node remembers, or if the projection has
  * no live tables. Higher checkpoints or a different table version are not errors, because other
- * nodes also write.
+ * nodes also write. The caller leaves out the projections that `stopDroppedVersions` has stopped.
  */
 export function checkForLostCommits(
   rows: readonly LiveTableState[],
