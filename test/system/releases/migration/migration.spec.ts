@@ -145,6 +145,8 @@ describeWith(missing, 'after a migration from release 0.1', () => {
   beforeAll(async () => {
     const [records, tables] = [await readRecords(), await readTables('n1', 'first')];
     const position = await wire.position();
+    // Any node may have audited the rejected commands, but only n1 audits this request.
+    await wire.request('admin.n1.log-level.set', { level: 'info' });
     await cluster.nodes.stop('n1', 'n2');
     before = { records, tables, position, audit: await readAudit('metad_n1') };
   });
@@ -176,7 +178,7 @@ describeWith(missing, 'after a migration from release 0.1', () => {
     });
 
     it('keeps the audit of release 0.1 in another schema', async () => {
-      expect(before.audit).not.toHaveLength(0);
+      expect(before.audit).toContainEqual(expect.objectContaining({ kind: 'administration' }));
       expect(await readAudit('metad_n1_first_release')).toEqual(before.audit);
     });
 
