@@ -11,6 +11,8 @@ import { MetricsRegistry, type MetricDefinitions } from '../../telemetry/metrics
 /** A scan works for `sliceMs` at a time, and then leaves the event loop alone for `gapMs`. */
 const sliceMs = 3;
 const gapMs = 12;
+/** A slice reads at least this many records, so a short scan ends at once on a busy machine too. */
+const recordsPerStep = 100;
 /** The pause after a scan is this multiple of its work, so scans take about 1% of the time. */
 const pauseFactor = 100;
 const intervalMs = 5_000;
@@ -117,13 +119,15 @@ export class SealedValueMonitor implements OnModuleInit, OnModuleDestroy {
     const { machines } = this;
     const counts = new Map<string, number>();
     const retired = this.keyStore.listRetired();
+    let records = 0;
     for (const kind of kinds) {
       const fields = secretFieldNames(kind);
       for (const partition of machines.localPartitions()) {
         if (!machines.has(partition)) continue;
         for (const { value } of machines.user(partition).records.currentRecords(kind.kind)) {
           for (const id of keyIdsOfFields(value, fields)) counts.set(id, (counts.get(id) ?? 0) + 1);
-          yield;
+          records += 1;
+          if (records % recordsPerStep === 0) yield;
         }
       }
     }
