@@ -11,7 +11,7 @@ import {
 } from './prepared-query.js';
 import { checkServer } from './server-check.js';
 import type { ServerDescription, UsableServer } from './server-description.js';
-import { ServerSelector, toConnectionFailure } from './server-selector.js';
+import { lacksTls, ServerSelector, toConnectionFailure } from './server-selector.js';
 import { runAsLoginRole, sqlStateOf } from './sql-database.js';
 import { markTransactionSql, terminateTransactionsStatement } from './transaction-owner.js';
 import type {
@@ -299,7 +299,8 @@ export class PgDatabase implements SqlDatabase {
       } catch (error) {
         if (this.pool.ending || isPoolExhausted(error)) throw error;
         this.cannotConnect = true;
-        if (isRetry) throw toConnectionFailure(error);
+        // Only the selector knows whether the host may be tried without TLS, and why that fails.
+        if (isRetry && !lacksTls(error)) throw toConnectionFailure(error);
         await this.selector.replace(selected, error);
       }
     }

@@ -38,7 +38,8 @@ export class ServerSelector {
    * callers share one search. Rejects if no other target is usable.
    */
   async replace(failed: number, error: unknown): Promise<void> {
-    if (failed !== this.selected) return;
+    // A connection that waited for a place in the pool may have used a target that was selected meanwhile.
+    if (failed !== this.selected || (lacksTls(error) && !this.config().ssl)) return;
     this.replacing ??= this.find(new Map([[failed, error]])).finally(() => (this.replacing = null));
     await this.replacing;
   }
@@ -88,7 +89,7 @@ export class ServerSelector {
 const mayDependOnTls = (error: unknown): boolean =>
   sqlStateOf(error) === '28000' || /\b(SSL|TLS|certificate)\b/.test(describeConnectionError(error));
 
-const lacksTls = (error: unknown): boolean =>
+export const lacksTls = (error: unknown): boolean =>
   describeConnectionError(error) === 'The server does not support SSL connections';
 
 /** The driver's own errors, for a missing TLS offer or password, have no code. */

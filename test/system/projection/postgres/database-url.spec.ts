@@ -30,11 +30,11 @@ async function start(name: string): Promise<RunningPostgres> {
   return server;
 }
 
-const open = (url: string | (() => string)) =>
+const open = (url: string | (() => string), connectionsMax = 1) =>
   new PgDatabase({
     url,
     schema: 'public',
-    connectionsMax: 1,
+    connectionsMax,
     statementTimeoutMs: patienceMs,
     connectTimeoutMs: patienceMs,
     applicationName: 'metad test',
@@ -59,6 +59,22 @@ describe('a server without TLS', () => {
   it('is accepted by default and rejected by sslmode=require', async () => {
     expect(await usesTls(server.url)).toBe(false);
     await expect(usesTls(`${server.url}?sslmode=require`)).rejects.toThrow('does not support SSL');
+  });
+
+  it.each([1, 2, 8])('gives %d connections the true cause of a refusal', async (connectionsMax) => {
+    const name = `refusing_${connectionsMax}`;
+    await execute(server.url, `CREATE DATABASE ${name}`);
+    const database = open(
+      Object.assign(new URL(server.url), { pathname: name }).href,
+      connectionsMax,
+    );
+    await database.run({ text: 'SELECT' });
+    await execute(server.url, `ALTER DATABASE ${name} SET default_transaction_read_only = on`);
+    await database.run({ text: 'SELECT pg_terminate_backend(pg_backend_pid())' }).catch(() => null);
+    const runs = Array.from({ length: 8 }, () => database.run({ text: 'SELECT' }).catch(String));
+    const errors = await Promise.all(runs);
+    await database.close();
+    expect(errors).toEqual(runs.map(() => expect.stringContaining('read-only')));
   });
 
   it('is reached once an invalid URL has been corrected', async () => {
