@@ -144,6 +144,7 @@ it('undoes a swap between full cells, although a kind change has rewritten the r
   await swap({ meta: { actor: 'script' } });
   const double = { type: 'integer', from: 'self.brokers * 2' };
   await applyKinds({ ...cluster, fields: { ...cluster.fields, double } });
+  await nodes.settled();
   const rewrites = await nodes.rows(
     'n1',
     "SELECT FROM change WHERE command_id::text LIKE '6d657461-6400-8%' AND kind = 'cluster'",
