@@ -8,7 +8,7 @@ import { bootsMachines, isCoreSuite, totalSeconds, type Suite } from './suites.j
  * The limit for the sum of the suites' times. Three suites run at once, so they take a third of it.
  * That keeps `.ci/run` under 25 minutes on two cores with Node 24.
  */
-export const gateSecondsMax = 2_130;
+export const gateSecondsMax = 1_820;
 /** A longer suite would still run when all others have ended. */
 const suiteSecondsMax = 600;
 

@@ -5,7 +5,7 @@ import { bootsMachines, type Suite } from './suites.js';
 
 /**
  * The limit for the sum of the times of a part's suites. Three suites run at once, so with the
- * installation a part takes under 45 minutes. The times leave out the earlier releases that `--all` adds.
+ * installation a part takes under 45 minutes. The times leave out the tests that `--all` adds.
  */
 export const partSecondsMax = 6_500;
 
@@ -18,14 +18,14 @@ const AREAS: Readonly<Record<string, readonly string[]>> = {
   releases: ['releases'],
 };
 
-/** The suites of these folders build a release, so they belong to the part `releases` too. */
-const RELEASE_FOLDERS = ['test/system/backup/migrate/', 'test/system/projection/first-release/'];
+/** The suites of this folder build a release, so they belong to the part `releases` too. */
+const MIGRATION_FOLDER = 'test/system/backup/migrate/';
 
 /** A suite that boots machines is a part of its own, which has the suite's name. */
 export function partOf(suite: Suite): string {
   if (bootsMachines(suite)) return basename(suite.path, '.machine.spec.ts');
   if (suite.path.startsWith('examples/')) return 'clients';
-  if (RELEASE_FOLDERS.some((folder) => suite.path.startsWith(folder))) return 'releases';
+  if (suite.path.startsWith(MIGRATION_FOLDER)) return 'releases';
   const [area = ''] = foldersOf(suite.path);
   return Object.keys(AREAS).find((part) => AREAS[part]?.includes(area)) ?? 'cluster';
 }

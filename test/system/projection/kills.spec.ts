@@ -4,11 +4,11 @@ import { asPartitionId, seededRandom } from '@metad/foundation';
 import { eventually, patienceFor, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
-import { testSeed } from '../../fixtures/share.js';
+import { isFullRun, testSeed } from '../../fixtures/share.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
 // Sends SIGKILL to nodes and to the database at random moments while clients write and read. The
-// test runs with separate tables per node, and with one shared schema, where it kills leaders.
+// test kills the leaders of nodes that share a schema. With `--all`, it also runs with tables per node.
 // Writes pause for half of the kills, so the tables must catch up without a new write to reveal
 // what they lack. The final rows must equal the acknowledged commands applied in log order, and so
 // must every list reply, up to the position that it reported.
@@ -203,7 +203,7 @@ async function verified(node: string, name: string): Promise<unknown> {
 
 const title = `${kills} SIGKILLs at random moments under load (METAD_SEED=${testSeed})`;
 
-describe.each(['own', 'shared'])(`${title}, tables: %s`, (tables) => {
+describe.each(isFullRun ? ['own', 'shared'] : ['shared'])(`${title}, tables: %s`, (tables) => {
   beforeAll(async () => {
     postgres = await OwnPostgres.start();
     cluster = await TestCluster.start({

@@ -5,7 +5,7 @@ import { Pool } from 'pg';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
-import { testSeed } from '../../fixtures/share.js';
+import { isFullRun, testSeed } from '../../fixtures/share.js';
 
 // Real nodes run transfers, referrers and unique values, while SQL statements and lists check them.
 
@@ -36,7 +36,7 @@ const random = seededRandom(testSeed);
 
 describe.each([
   ['three nodes', 3, { METAD_LEADERS: 'apart' }],
-  ['six nodes with a replication factor', 6, { METAD_REPLICAS: '3' }],
+  ...(isFullRun ? [['six nodes with a replication factor', 6, { METAD_REPLICAS: '3' }]] : []),
 ])('%s', (_, nodes, env) => {
   let postgres: OwnPostgres;
   let cluster: TestCluster;

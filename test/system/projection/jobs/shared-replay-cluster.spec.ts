@@ -7,6 +7,7 @@ import { bundleNodeProgram, type BundledProgram } from '../../../fixtures/bundle
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../../../fixtures/eventually.js';
 import { tablesHolding } from '../../../fixtures/marked-value.js';
+import { isFullRun } from '../../../fixtures/share.js';
 
 // Jobs that share a replay on real nodes, while transactions run in a gathered and in a spread
 // namespace. The tests of a cluster run in order.
@@ -40,7 +41,7 @@ afterAll(() => program.remove());
 
 describe.each([
   ['their own tables', 2, { METAD_TABLES: 'own' }],
-  ['shared tables and a replication factor', 4, { METAD_REPLICAS: '3' }],
+  ...(isFullRun ? [['shared tables and a replication factor', 4, { METAD_REPLICAS: '3' }]] : []),
 ])('nodes with %s', (_, nodes, settings) => {
   let cluster: TestCluster;
   /** The node that runs the jobs. With a replication factor, it lacks the gathered namespace. */

@@ -1,19 +1,19 @@
-// @covers libs/metactl/src/import libs/kinds/src/presentation/flat-record.ts
+// @covers src/projection/first-release libs/metactl/src/import libs/kinds/src/presentation/flat-record.ts
 // Release 0.10 stores tables, exports and a position in the flat form. The current code opens them.
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { eventually } from '../../../fixtures/eventually.js';
-import { describeWith, missingNatsServer, missingPostgres } from '../../../fixtures/needs.js';
+import { eventually } from '../../fixtures/eventually.js';
+import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {
   buildRelease,
   buildTimeoutMs,
   currentBuild,
   missingHistory,
   releaseNamed,
-} from '../../../fixtures/releases.js';
-import { Cluster } from '../../releases/cluster.js';
+} from '../../fixtures/releases.js';
+import { Cluster } from './cluster.js';
 
 const { commit } = releaseNamed('0.10');
 const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());

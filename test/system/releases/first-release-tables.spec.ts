@@ -1,3 +1,4 @@
+// @covers src/projection/first-release
 /**
  * Runs the same commands on a node of the first release and on a current node. Both nodes use the
  * schema `metad_n1` of one database in turn.
@@ -5,16 +6,11 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { eventually } from '../../../fixtures/eventually.js';
-import { describeWith } from '../../../fixtures/needs.js';
-import {
-  buildRelease,
-  buildTimeoutMs,
-  missingHistory,
-  releases,
-} from '../../../fixtures/releases.js';
-import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
-import { execute, openTestDatabase } from '../../../fixtures/test-database.js';
+import { eventually } from '../../fixtures/eventually.js';
+import { describeWith } from '../../fixtures/needs.js';
+import { buildRelease, buildTimeoutMs, missingHistory, releases } from '../../fixtures/releases.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
+import { execute, openTestDatabase } from '../../fixtures/test-database.js';
 
 const FIRST_RELEASE = releases[0].commit;
 const OLD = 'metad_n1_first_release';
