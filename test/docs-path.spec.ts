@@ -1,4 +1,3 @@
-// @covers README.md docs
 import { basename } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { pagesOfPath, readPage, readPathPart } from './fixtures/manual-path.js';

@@ -1,4 +1,3 @@
-// @covers ARCHITECTURE.md CONTRIBUTING.md test/README.md
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';

@@ -1,4 +1,3 @@
-// @covers .github
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

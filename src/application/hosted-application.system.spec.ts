@@ -1,4 +1,3 @@
-// @covers node_modules/@nestjs/common node_modules/@nestjs/core node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

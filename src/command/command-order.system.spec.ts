@@ -1,4 +1,3 @@
-// @covers libs/state-machine/src/transactions/driver
 import { randomUUID } from 'node:crypto';
 import { beforeEach, expect, it } from '@jest/globals';
 import { TRANSACTION_LIMITS } from '@metad/state-machine';

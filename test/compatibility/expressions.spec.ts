@@ -6,7 +6,7 @@ import { meteredFunctions } from '../../libs/kinds/src/rules/expressions/meterin
 import { WorkBudget } from '../../libs/kinds/src/rules/expressions/work-budget.js';
 import { readGoldenJson } from './released-files.js';
 
-// Results and costs are part of the log format. test/system/consensus/node-versions.spec.ts evaluates the
+// Results and costs are part of the log format. test/system/consensus/node-versions.long.spec.ts evaluates the
 // golden file on every supported Node.js version and in other time zones.
 
 const [text, integer, json, time] = ['text', 'integer', 'json', 'time'].map((type) => ({ type }));

@@ -1,4 +1,4 @@
-// The scenarios that wrote the golden files of `cluster-histories.core.spec.ts` at feature level 10.
+// The scenarios that wrote the golden files of `cluster-histories.system.spec.ts` at feature level 10.
 import { machine } from '@metad/state-machine/testing';
 import type { RecordingCluster } from './recording-cluster.js';
 

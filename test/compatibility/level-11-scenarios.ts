@@ -1,4 +1,4 @@
-// The scenarios that wrote the golden files of `cluster-histories.core.spec.ts` at feature level 11.
+// The scenarios that wrote the golden files of `cluster-histories.system.spec.ts` at feature level 11.
 import { expect } from '@jest/globals';
 import type { RecordingCluster } from './recording-cluster.js';
 

@@ -1,4 +1,4 @@
-// The scenarios that wrote the golden files of `cluster-histories.core.spec.ts` at feature level 5.
+// The scenarios that wrote the golden files of `cluster-histories.system.spec.ts` at feature level 5.
 import { expect } from '@jest/globals';
 import { machine } from '@metad/state-machine/testing';
 import type { RecordingCluster } from './recording-cluster.js';

@@ -1,4 +1,3 @@
-// @covers libs/client/src/read-model/parking
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { DataSource } from 'typeorm';
 import { ParkedEvents } from '../../libs/client/src/read-model/parking/parked-events.js';

@@ -1,4 +1,3 @@
-// @covers libs/setup/src deploy
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

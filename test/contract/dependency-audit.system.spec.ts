@@ -1,4 +1,3 @@
-// @covers .ci/audit.mjs
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

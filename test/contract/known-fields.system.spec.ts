@@ -1,4 +1,3 @@
-// @covers libs/client libs/kinds libs/metactl
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { CommandBus, CqrsModule } from '@nestjs/cqrs';

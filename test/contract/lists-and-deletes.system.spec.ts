@@ -1,4 +1,3 @@
-// @covers libs/client libs/kinds
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { FILTER_VALUES_MAX } from '@metad/kinds';

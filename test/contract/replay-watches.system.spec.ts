@@ -1,4 +1,3 @@
-// @covers libs/client/src/testing libs/client/src/watch
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { eventually } from '../fixtures/eventually.js';

@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,3 @@
-// @covers deploy/helm deploy/kubernetes libs/settings/src libs/backup/src/commands/restore.ts
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

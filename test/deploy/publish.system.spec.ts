@@ -1,4 +1,3 @@
-// @covers tools/packages
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';

@@ -1,4 +1,3 @@
-// @covers .oxlintrc.jsonc tsconfig.json tsconfig.check.json tsconfig.test.json
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

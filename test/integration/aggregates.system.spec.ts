@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine libs/client/src/testing
 // The rules that span a parent and its children, through `MemoryMetad`. `test/property` has their model.
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';

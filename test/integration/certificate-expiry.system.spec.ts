@@ -1,4 +1,3 @@
-// @covers libs/diagnosis/src/health/certificate-expiry.ts src/admin/health src/http
 import { X509Certificate } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from '@jest/globals';

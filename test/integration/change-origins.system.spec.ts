@@ -1,4 +1,3 @@
-// @covers libs/backup libs/state-machine
 import { randomUUID } from 'node:crypto';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';

@@ -1,4 +1,3 @@
-// @covers libs/client/src/watch src/watch
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';

@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';
 import { DrivenPartitions } from '../fixtures/driven-partitions.js';

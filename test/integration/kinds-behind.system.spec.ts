@@ -1,4 +1,3 @@
-// @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { SYSTEM_PARTITION } from '@metad/contract';
 import { TransactionDriver, encodeJsonLogEntry, type SystemCommand } from '@metad/state-machine';

@@ -1,4 +1,3 @@
-// @covers src/consensus libs/state-machine
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId, type Clock, type NodeName } from '@metad/foundation';

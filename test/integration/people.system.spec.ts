@@ -1,4 +1,3 @@
-// @covers src/auth src/http
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';

@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import type { NodeLimits } from '@metad/raft';

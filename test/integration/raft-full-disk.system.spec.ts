@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { openNodeLog } from '@metad/raft';

@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { NodeName } from '@metad/foundation';
 import type { RaftCluster } from './raft/raft-cluster.js';

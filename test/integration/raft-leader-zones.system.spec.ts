@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asNodeName, asPartitionId, type NodeName } from '@metad/foundation';
 import { MemoryNetwork } from '@metad/raft/testing';

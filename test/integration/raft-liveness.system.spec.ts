@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asPartitionId, seededRandom, type NodeName } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';

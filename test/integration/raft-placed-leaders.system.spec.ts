@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import type { LeaderPlacement } from '@metad/raft';

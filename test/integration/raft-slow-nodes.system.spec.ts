@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asNodeName, asPartitionId, type Clock, type NodeName } from '@metad/foundation';
 import { FRAME_KIND } from '../../libs/raft/src/node/frame/round-frame.js';

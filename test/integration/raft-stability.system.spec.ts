@@ -1,4 +1,3 @@
-// @covers libs/raft
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { seededRandom, type NodeName, type PartitionId } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';

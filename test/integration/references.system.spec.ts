@@ -1,4 +1,3 @@
-// @covers libs/state-machine libs/kinds/src/rules
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { loadKeyHashFunction } from '@metad/contract';

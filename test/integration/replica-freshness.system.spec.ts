@@ -1,4 +1,3 @@
-// @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { asPartitionId, type NodeName } from '@metad/foundation';
 import type { MemoryNetwork } from '@metad/raft/testing';

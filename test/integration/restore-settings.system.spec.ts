@@ -1,4 +1,3 @@
-// @covers libs/backup src/consensus
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

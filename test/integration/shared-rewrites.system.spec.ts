@@ -1,4 +1,3 @@
-// @covers libs/state-machine
 import { beforeEach, expect, it } from '@jest/globals';
 import { createEvent } from '@metad/eventsourcing';
 import { validateCommand } from '@metad/kinds/rules';

@@ -1,4 +1,3 @@
-// @covers src/consensus
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { StoredRecord } from '@metad/eventsourcing';
 import { asLogTime, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';

@@ -1,4 +1,3 @@
-// @covers src/consensus libs/state-machine
 import { beforeEach, expect, it, jest } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { validateCommand } from '@metad/kinds/rules';

@@ -28,7 +28,7 @@ function passes(selection) {
     '--runInBand',
     '--forceExit',
     '--noStackTrace',
-    'test/system/admin/operators.spec.ts',
+    'test/system/admin/operators.long.spec.ts',
   ];
   const { status } = spawnSync('npm', ['run', '--silent', 'jest', '--', ...jest], {
     stdio: 'inherit',

@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { MetadError } from '@metad/contract';

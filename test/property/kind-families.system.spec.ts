@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine libs/metactl/src/kinds
 // Random valid families of kinds, with records, must accept every change that the manual allows: first
 // in the check that `metactl kind apply` makes, and then in the cluster.
 import { beforeAll, expect, it } from '@jest/globals';

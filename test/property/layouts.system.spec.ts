@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine libs/eventsourcing
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { PartitionMap } from '@metad/contract';

@@ -1,4 +1,3 @@
-// @covers libs/kinds libs/state-machine
 // A model of the rules that feature level 11 changes. Each run begins at level 10, and may raise it.
 import { beforeAll, expect, it } from '@jest/globals';
 import { loadKeyHashFunction } from '@metad/contract';

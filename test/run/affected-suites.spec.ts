@@ -6,14 +6,14 @@ import { partOf } from './parts.js';
 const suite = (path, more = {}) => ({ path, seconds: 10, covers: [], inputs: [], ...more });
 const pathsOf = (some) => some.map(({ path }) => path);
 
-const backup = suite('test/system/backup/s3.spec.ts', { inputs: ['test/fixtures/s3-server.ts'] });
-const restore = suite('test/system/backup/restore/twice.spec.ts', { seconds: 20 });
-const verbs = suite('test/system/metactl/verbs.spec.ts', { covers: ['src/admin'] });
-const sql = suite('test/system/projection/sql.spec.ts', { inputs: ['docs/guides/sql.md'] });
+const backup = suite('test/system/backup/s3.long.spec.ts', { inputs: ['test/fixtures/s3-server.ts'] });
+const restore = suite('test/system/backup/restore/twice.long.spec.ts', { seconds: 20 });
+const verbs = suite('test/system/metactl/verbs.long.spec.ts', { covers: ['src/admin'] });
+const sql = suite('test/system/projection/sql.long.spec.ts', { inputs: ['docs/guides/sql.md'] });
 const cqrs = suite('libs/client/src/cqrs/checkpoint.system.spec.ts');
 const chart = suite('test/system/deploy/chart.spec.ts');
-const go = suite('test/system/go/writes.spec.ts');
-const example = suite('examples/own-kinds/own-kinds.spec.ts');
+const go = suite('test/system/go/writes.long.spec.ts');
+const example = suite('examples/own-kinds/own-kinds.long.spec.ts');
 const suites = [backup, restore, verbs, sql, cqrs, chart, go, example];
 
 describe('the system suites for a change', () => {
@@ -58,7 +58,7 @@ describe('the system suites for a change', () => {
 });
 
 describe('the gate', () => {
-  const core = suite('test/system/node/start.core.spec.ts', { seconds: 100 });
+  const core = suite('test/system/node/start.long.spec.ts', { seconds: 100 });
   const machine = suite('test/system/deploy/systemd.machine.spec.ts');
   const select = (affected) => pathsOf(selectForGate([core, ...suites, machine], affected));
 

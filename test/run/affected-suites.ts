@@ -10,7 +10,7 @@ const inputUsersMax = 30;
 
 /**
  * Returns the folders of a file below the top of its package. The first is the file's area. For example,
- * `libs/projection/src/rebuild/swap.ts` and `test/system/projection/rebuild/replays.spec.ts` both give
+ * `libs/projection/src/rebuild/swap.ts` and `test/system/projection/rebuild/replays.long.spec.ts` both give
  * `projection` and `rebuild`.
  */
 export function foldersOf(file: string): string[] {

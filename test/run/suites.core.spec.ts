@@ -47,12 +47,12 @@ describe('the system suites', () => {
   });
 
   it.each([
-    ['libs/metactl/src/mirror/file.ts', 'test/system/metactl/mirror.spec.ts'],
-    ['libs/backup/src/migrate/file.ts', 'test/system/backup/migrate/migrate.spec.ts'],
+    ['libs/metactl/src/mirror/file.ts', 'test/system/metactl/mirror.long.spec.ts'],
+    ['libs/backup/src/migrate/file.ts', 'test/system/backup/migrate/migrate.long.spec.ts'],
     ['libs/setup/src/file.ts', 'test/system/deploy/init-chart.spec.ts'],
-    ['libs/settings/src/files/file.ts', 'test/system/settings/input-files.spec.ts'],
-    ['libs/diagnosis/src/health/file.ts', 'test/system/dashboard/findings.spec.ts'],
-    ['libs/diagnosis/src/audit/file.ts', 'test/system/audit/proved-identity.spec.ts'],
+    ['libs/settings/src/files/file.ts', 'test/system/settings/input-files.long.spec.ts'],
+    ['libs/diagnosis/src/health/file.ts', 'test/system/dashboard/findings.long.spec.ts'],
+    ['libs/diagnosis/src/audit/file.ts', 'test/system/audit/proved-identity.long.spec.ts'],
     ['libs/terminal/src/file.ts', 'test/system/metactl/flags.spec.ts'],
   ])('that %s affects include %s', (file, path) => {
     expect(pathsOf(affectedSuites([[file]], suites))).toContain(path);
@@ -75,8 +75,8 @@ describe('the system suites', () => {
   });
 
   it.each([
-    ['@nats-io/transport-node', 'test/system/transport/broker-identity.spec.ts'],
-    ['@nats-io/nuid', 'test/system/transport/broker-identity.spec.ts'],
+    ['@nats-io/transport-node', 'test/system/transport/broker-identity.long.spec.ts'],
+    ['@nats-io/nuid', 'test/system/transport/broker-identity.long.spec.ts'],
     ['typeorm', 'test/system/client/read-model/tables.spec.ts'],
   ])('that test the private parts of %s are in the gate when it changes', (name, path) => {
     expect(pathsOf(selectForGate(suites, affectedByPackage(name)))).toContain(path);
@@ -101,7 +101,7 @@ describe('the system suites', () => {
   });
 
   it('need the programs of their helpers', () => {
-    const { programs } = suites.find(({ path }) => path === 'test/system/backup/s3.spec.ts');
+    const { programs } = suites.find(({ path }) => path === 'test/system/backup/s3.long.spec.ts');
     expect(programs).toEqual(['minio']);
   });
 });

@@ -1,4 +1,3 @@
-// @covers node_modules/zod
 import { describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { z } from 'zod';

@@ -1,4 +1,3 @@
-// @covers node_modules/zod
 import { describe, expect, it } from '@jest/globals';
 import { z } from 'zod';
 import type { MetadError } from './errors.js';

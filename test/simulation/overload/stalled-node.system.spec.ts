@@ -1,4 +1,3 @@
-// @covers libs/client/src/call
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { MemoryBroker } from '@metad/client/testing';

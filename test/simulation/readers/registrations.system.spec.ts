@@ -1,4 +1,3 @@
-// @covers libs/state-machine/src/readers
 import { describe, expect, it } from '@jest/globals';
 import { READER_LIMITS } from '@metad/contract';
 import { ReaderTable } from '../../../libs/state-machine/src/readers/reader-table.js';

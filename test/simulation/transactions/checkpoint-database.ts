@@ -17,7 +17,7 @@ const indexesOf = (rows: readonly CheckpointRow[]) => rows.map(({ index }) => in
 
 /**
  * Answers the statements that a table writer sends for projections without tables.
- * `test/system/projection/whole-tables.spec.ts` runs the same writer against PostgreSQL.
+ * `test/system/projection/whole-tables.long.spec.ts` runs the same writer against PostgreSQL.
  */
 export class CheckpointDatabase {
   /** Every state that has been committed, even if it was lost later. */

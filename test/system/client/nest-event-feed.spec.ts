@@ -1,5 +1,4 @@
 /** Uses metad from Nest's own NATS transport, without metad's client. */
-// @covers src/watch/channel
 import 'reflect-metadata';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Controller, Module } from '@nestjs/common';

@@ -1,4 +1,3 @@
-// @covers src/cli/bin
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';

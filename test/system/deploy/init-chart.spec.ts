@@ -1,4 +1,3 @@
-// @covers libs/setup/src libs/terminal
 import { execFileSync } from 'node:child_process';
 import {
   existsSync,
@@ -26,7 +25,7 @@ import { writeServiceCertificate } from '../../deploy/service-certificate.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingProgram } from '../../fixtures/needs.js';
 
-// Renders the chart with the files of `metad init --kubernetes`. deployments.spec.ts runs the result.
+// Renders the chart with the files of `metad init --kubernetes`. deployments.long.spec.ts runs the result.
 
 const chart = join(import.meta.dirname, '../../../deploy/helm/metad');
 const root = mkdtempSync(join(tmpdir(), 'metad-init-chart-'));

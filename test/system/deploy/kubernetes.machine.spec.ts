@@ -1,4 +1,3 @@
-// @covers deploy/helm libs/setup/src Dockerfile
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { eventually } from '../../fixtures/eventually.js';

@@ -1,4 +1,3 @@
-// @covers libs/setup/src
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,3 @@
-// @covers src/watch
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 

@@ -1,4 +1,3 @@
-// @covers libs/terminal
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { startBroker } from '../../../tools/dev-cluster/index.js';
 import type { EmbeddedBroker } from '../../../tools/dev-cluster/index.js';

@@ -1,4 +1,3 @@
-// @covers libs/settings/src/files
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

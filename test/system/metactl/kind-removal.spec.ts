@@ -1,4 +1,3 @@
-// @covers libs/metactl/src/kinds/remove-kind.ts libs/projection/src/views/view-users.ts
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';

@@ -1,4 +1,3 @@
-// @covers src/query
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, parseLogPosition, type QueryReply, type QueryRequest } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';

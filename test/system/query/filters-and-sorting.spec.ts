@@ -1,4 +1,3 @@
-// @covers libs/kinds
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asPartitionId } from '@metad/foundation';
 import { buildRecordPredicate, valueAtPath, type KindDeclaration } from '@metad/kinds';

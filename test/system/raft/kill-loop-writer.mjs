@@ -8,7 +8,7 @@ import {
 } from '../../../dist/libs/raft/src/index.js';
 import { MemoryNetwork } from '../../../dist/libs/raft/src/testing/memory/memory-network.js';
 
-// The process that kill-loop.spec.ts kills: one replica on the real file system. It prints the
+// The process that kill-loop.long.spec.ts kills: one replica on the real file system. It prints the
 // highest number that it recovered, then proposes consecutive numbers and prints each acknowledged
 // one.
 

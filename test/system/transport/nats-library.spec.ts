@@ -1,5 +1,3 @@
-// @covers libs/foundation libs/client/src/wire
-// @covers node_modules/@nats-io/transport-node
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,3 @@
-// @covers node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Module } from '@nestjs/common';

@@ -1,4 +1,3 @@
-// @covers node_modules/zod
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { defineKind } from '@metad/kinds';
 import type { MetadClient } from '../metad-client.js';

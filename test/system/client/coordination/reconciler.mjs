@@ -1,4 +1,4 @@
-// A reconciler process for reconcilers.spec.ts, whose HTTP server plays the outside system.
+// A reconciler process for reconcilers.long.spec.ts, whose HTTP server plays the outside system.
 import { MetadClient } from '../../../../dist/libs/client/src/index.js';
 
 const { cloudUrl, ...options } = JSON.parse(process.argv[2]);

@@ -1,5 +1,4 @@
 // Sends bursts to nodes that refuse nothing, over a link with a round trip of 100 ms of simulated time.
-// @covers libs/client/src/call libs/state-machine/src/transactions/driver libs/state-machine/src/request-executor.ts
 import { randomUUID } from 'node:crypto';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { CAPACITY_KINDS } from '../../../fixtures/capacity-kinds.js';

@@ -11,7 +11,7 @@ import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
 // compiler options of `nest new`, and runs those that need no database. The files of the Nest reference
-// have their own suite, package-application.spec.ts.
+// have their own suite, package-application.long.spec.ts.
 
 const read = (page: string) => readFileSync(join(repository, page), 'utf8');
 
@@ -88,7 +88,7 @@ export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => 
     beforeAll(() => {
       folder = packed().newFolder('@types/node', '@nestjs/testing', 'cel-1', '@bufbuild/protobuf');
       const files = filesOf('docs/guides/testing.md');
-      // This test needs Nest and a database, and read-model/guide.spec.ts runs it.
+      // This test needs Nest and a database, and read-model/guide.long.spec.ts runs it.
       delete files['moves.spec.ts'];
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;

@@ -1,5 +1,4 @@
 // Tables, types, extensions and policies that a read model meets in the application's database.
-// @covers node_modules/typeorm
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { describeWith, missingPostgres } from '../../../fixtures/needs.js';

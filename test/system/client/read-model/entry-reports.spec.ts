@@ -1,5 +1,4 @@
 // What metactl shows of skipped commands and outside tables, through a real node.
-// @covers libs/client/src/read-model libs/metactl/src/cluster
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { MetadClient } from '@metad/client';

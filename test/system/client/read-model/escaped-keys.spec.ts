@@ -1,5 +1,4 @@
 // Some versions of Node 24 and 26 confuse the keys of these records.
-// @covers libs/client/src/read-model/tables libs/foundation/src/parse-json.ts
 import { expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { types } from 'pg';

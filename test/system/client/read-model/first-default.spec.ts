@@ -1,5 +1,4 @@
 // A bill is computed from a field whose default changes later.
-// @covers libs/client/src/read-model libs/kinds/src/rules/computed-fields
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { eventsOf } from '@metad/client/cqrs';

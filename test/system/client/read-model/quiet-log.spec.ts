@@ -1,5 +1,4 @@
 // What TypeORM's log shows of a read model.
-// @covers libs/client/src/read-model libs/client/src/typeorm node_modules/typeorm
 import { beforeEach, expect, it } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
 import { billModel, leave, use } from './bill-model.js';

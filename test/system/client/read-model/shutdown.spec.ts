@@ -1,4 +1,3 @@
-// @covers libs/client/src/read-model node_modules/@nestjs/core node_modules/@nestjs/typeorm
 // Closes an HTTP application while its requests wait for a read model.
 import { describe, expect, it } from '@jest/globals';
 import { Controller, Get, Module } from '@nestjs/common';

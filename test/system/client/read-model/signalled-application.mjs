@@ -1,4 +1,4 @@
-// An HTTP application with a read model, for signal.spec.ts. Its first build lasts until the shutdown has begun.
+// An HTTP application with a read model, for signal.long.spec.ts. Its first build lasts until the shutdown has begun.
 import 'reflect-metadata';
 import { Controller, Get, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';

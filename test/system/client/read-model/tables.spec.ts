@@ -1,6 +1,3 @@
-// @covers libs/client/src/read-model/tables
-// @covers node_modules/typeorm
-
 import 'reflect-metadata';
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

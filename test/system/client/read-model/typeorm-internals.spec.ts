@@ -1,4 +1,3 @@
-// @covers libs/client/src/typeorm node_modules/typeorm
 import {
   afterAll,
   afterEach,

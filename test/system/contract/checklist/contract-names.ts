@@ -1,6 +1,6 @@
 /**
  * A second, independent list of the names in the public contract, so that changing the contract
- * without updating this file fails a test. `contract.core.spec.ts` must exercise every name here.
+ * without updating this file fails a test. `contract.long.spec.ts` must exercise every name here.
  */
 
 /** Parameters of each query. `?` marks an optional parameter. */
@@ -119,7 +119,7 @@ export const ERRORS: Readonly<Record<string, ErrorRow>> = {
 /** Error codes that these tests cannot provoke from outside, and the spec that covers each. */
 export const SHOWN_ELSEWHERE: Readonly<Record<string, string>> = {
   QUOTA_EXCEEDED: 'libs/state-machine/src/checks/quota.spec.ts',
-  RESTORING: 'test/system/projection/postgres/database.spec.ts',
+  RESTORING: 'test/system/projection/postgres/database.long.spec.ts',
   STORAGE_FULL: 'src/command/command-proposer.system.spec.ts',
 };
 

@@ -1,4 +1,3 @@
-// @covers migrations
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
 import { fromLog, ProjectedNode } from '../../../fixtures/projection/projected-node.js';

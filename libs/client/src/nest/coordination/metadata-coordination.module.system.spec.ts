@@ -1,4 +1,3 @@
-// @covers node_modules/@nestjs/common node_modules/@nestjs/core node_modules/@nestjs/cqrs
 import 'reflect-metadata';
 import { Controller, Inject, Injectable, Logger, Scope } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
