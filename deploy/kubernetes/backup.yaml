@@ -52,7 +52,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: metad:0.11.0
+              image: metad:0.12.0
               imagePullPolicy: IfNotPresent
               command: [sh, -c, 'metactl backup create && metactl backup verify']
               env:

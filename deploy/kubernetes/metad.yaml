@@ -138,7 +138,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: metad, app.kubernetes.io/instance: "metad" }
       containers:
         - name: metad
-          image: metad:0.11.0
+          image: metad:0.12.0
           imagePullPolicy: IfNotPresent
           ports:
             - { name: http, containerPort: 8080 }

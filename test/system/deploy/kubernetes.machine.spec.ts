@@ -83,7 +83,7 @@ async function step(action: () => Promise<unknown>) {
 
 describeWith(missing, 'the chart with the values of metad init', () => {
   beforeAll(async () => {
-    image = await buildImage(repository, `${IMAGE}:0.11.0`);
+    image = await buildImage(repository, `${IMAGE}:0.12.0`);
     const rules = await buildImage(join(import.meta.dirname, 'kubernetes'), `${IMAGE}:rules-2`);
     platform = await Platform.open(4, [image, rules]);
     const install = await platform.prepare();
@@ -347,7 +347,7 @@ function describeRelease(name: string, declareTests: () => void) {
       const { root } = await buildRelease(commit);
       const images = [
         await buildImage(root, `${IMAGE}:${name}.0`),
-        await buildImage(repository, `${IMAGE}:0.11.0`),
+        await buildImage(repository, `${IMAGE}:0.12.0`),
       ];
       platform = await Platform.open(3, images);
       await type(await platform.prepare(root));
@@ -373,7 +373,7 @@ describeRelease(newestRelease.name, () => {
       platform.useRelease(repository);
       await expectRestart(() => type(page.blocks('Upgrading')[0]));
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
-      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.12.0`));
       await waitUntilHealthy();
     }));
 
@@ -410,7 +410,7 @@ describeRelease(newestRelease.name, () => {
         await type(stopNodes);
         await interruption.holdJob();
         await interruption.cancelHelm(
-          `${restore.replace('$CHART', OLD_CHART)} --set image.tag=0.11.0`,
+          `${restore.replace('$CHART', OLD_CHART)} --set image.tag=0.12.0`,
           /is restoring/,
         );
         await deleteHook();
@@ -466,7 +466,7 @@ describeRelease('0.8', () => {
       platform.useRelease(repository);
       await withOutage(() => expectRestart(() => type(page.blocks('Upgrading')[2])));
       const images = (await platform.listPods()).map(({ spec }) => spec.containers[0].image);
-      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.11.0`));
+      expect(images).toEqual(PODS.map(() => `${IMAGE}:0.12.0`));
       await Promise.all(['backup', 'verify'].map((job) => runJob(job, `metad-${job}`)));
       await waitUntilHealthy();
     }));
