@@ -62,7 +62,7 @@ describe('the versions of Node that the server declares', () => {
     'CONTRIBUTING.md',
     'docs/install.md',
     'docs/operations/production.md',
-    'docs/reference/packages.md',
+    'docs/install.md',
   ])('are stated in %s', (page) => {
     const oldest = engines.node.match(/\d+\.\d+(?=\.0)/g).map((version) => `${version}+`);
     expect(read(page)).toContain(`Node ${oldest.slice(0, -1).join(', ')} or ${oldest.at(-1)}`);

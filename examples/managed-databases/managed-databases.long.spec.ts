@@ -294,7 +294,7 @@ describe('on real nodes', () => {
   // These tests run in order, while the application keeps its first declarations.
   describe('the manual', () => {
     const GUIDE = 'docs/guides/changing-kinds.md';
-    const PARENTS_GUIDE = 'docs/guides/parents-and-children.md';
+    const PARENTS_GUIDE = 'docs/guides/parents.md';
     beforeAll(async () => {
       cpSync(join(example, 'kinds'), join(cluster.folder, 'kinds'), { recursive: true });
       await startApplication(await connect('prod'));

@@ -53,5 +53,5 @@ it('shares the shards among the workers, and routes keys to the remaining worker
 });
 
 it.each(['worker.mjs', 'route.mjs'])('has %s quoted word for word in the guide', (file) => {
-  expect(read('../../docs/guides/shards-and-routes.md')).toContain(read(file));
+  expect(read('../../docs/guides/built-in-kinds.md')).toContain(read(file));
 });

@@ -348,7 +348,7 @@ describeWith(missingNatsServer(), 'tenants that move', () => {
       normalizeOutput(text)
         .replace(/version:? \d+/g, 'version')
         .replaceAll('guide', 'prod');
-    const [_export, ...commands] = parseGuideCommands(read('../../docs/guides/draining.md'));
+    const [_export, ...commands] = parseGuideCommands(read('../../docs/guides/placement.md'));
     for (const { command, output } of commands)
       expect([command, comparable(await type(command))]).toEqual([command, comparable(output)]);
     expect(await (await fetch(`${url}/acme`)).json()).toMatchObject({ cell: 'eu-1', epoch: 3 });

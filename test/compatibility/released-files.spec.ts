@@ -69,7 +69,7 @@ it('has a changelog for each earlier version in releases.json, and for no other'
 });
 
 it('lists the same releases in the manual as in releases.json', () => {
-  const manual = String(read('docs/reference/upgrading.md'));
+  const manual = String(read('docs/operations/upgrading.md'));
   const rows = [...manual.matchAll(/^\| ([\d.]+) +\| `(\w+)` +\| (\w+) /gm)];
   expect(rows.map((row) => row.slice(1))).toEqual(
     releases.map(({ name, commit, featureLevel }) => [

@@ -108,8 +108,8 @@ export function commandsPage(): string {
   });
   return `# Commands, events and queries
 
-This page lists the commands, events and queries of the built-in kinds. A kind of your own has [standard](kind-declaration.md#generated-names) and
-[declared](kind-declaration.md#declared-commands) commands. The
+This page lists the commands, events and queries of the built-in kinds. A kind of your own has [standard](../guides/kinds.md#generated-names) and
+[declared](../guides/commands.md#declared-commands) commands. The
 [protocol](protocol.md) describes their subjects, routes and envelopes. A field marked \`?\` is optional, and a
 field without a type is a string. The full schemas, including those of custom kinds, are at
 \`/openapi.json\` on every node.
@@ -151,14 +151,14 @@ The row without a field holds the total. \`orMore\` is set if the query stopped 
 \`CountBy\` counts the same records per namespace and value of \`field\`.
 
 \`ChangedSince\` returns the records that changed after \`since\`, with their earlier and current
-states; \`uncertainDefaults\` lists the fields of the earlier state whose [default](history.md#defaults-of-past-versions) is not known. \`BatchesSince\` returns the batches and transactions that changed one of them together with
+states; \`uncertainDefaults\` lists the fields of the earlier state whose [default](../guides/sql.md#defaults-of-past-versions) is not known. \`BatchesSince\` returns the batches and transactions that changed one of them together with
 other records. Both ignore changes with the cause \`child\`. [\`metactl undo\`](../operations/undo.md) uses both.
 
 \`awaits\` selects the records that wait for reconciliation or for cleanup. It scans the records that
 the other filters select. \`Browse\` then adds \`waiting: { since, orEarlier? }\` to each record, and
-\`longestFirst\` sorts by that [time](dashboard.md#find-waiting-records).
+\`longestFirst\` sorts by that [time](../operations/monitoring.md#find-waiting-records).
 
-\`key\` of \`GetCommandOutcome\` is the [partition key](protocol.md#partition-of-a-record) of the
+\`key\` of \`GetCommandOutcome\` is the [partition key](../../libs/contract/PROTOCOL.md#partition-of-a-record) of the
 command's record. Omit it for a transaction, whose outcome only one of its partitions stores. All
 partitions are then searched in turn. The outcome's \`position\` names only that partition; send the
 transaction again with the same \`commandId\` to get its complete position.

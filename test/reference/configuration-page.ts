@@ -85,7 +85,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   METAD_GATHERED_NAMESPACES: {
     meaning:
-      'The namespaces that a new cluster [gathers](../operations/layout.md) in one partition each: a list such as `prod,staging`, or `*` with exceptions, such as `*,-events`. `prod=3` names the partition, and `none` spreads every namespace. It must be the same on all initial members. An existing cluster keeps its layout.',
+      'The namespaces that a new cluster [gathers](../operations/members.md#gather-or-spread-a-namespace) in one partition each: a list such as `prod,staging`, or `*` with exceptions, such as `*,-events`. `prod=3` names the partition, and `none` spreads every namespace. It must be the same on all initial members. An existing cluster keeps its layout.',
     otherwise: '`*`',
   },
   METAD_REPLICAS: {
@@ -107,7 +107,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   NATS_TLS_STRICT_HOST: {
     meaning:
-      "`off` accepts a broker's [certificate for `localhost`](broker.md#tls) at another address.",
+      "`off` accepts a broker's [certificate for `localhost`](../operations/broker.md#tls) at another address.",
   },
   METAD_BUCKET_NATS_URL: {
     meaning:
@@ -121,7 +121,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   METAD_BUCKET_DOMAIN: { meaning: 'JetStream domain of the KV buckets.' },
   DATABASE_URL: {
     meaning:
-      'PostgreSQL URL, `postgres://…`, with [one or more hosts](postgresql.md#connection-url). Without it the node has no SQL projections and serves no lists; lookups by key still work.',
+      'PostgreSQL URL, `postgres://…`, with [one or more hosts](../operations/postgresql.md#connection-url). Without it the node has no SQL projections and serves no lists; lookups by key still work.',
   },
   DATABASE_SCHEMA: {
     meaning: 'Schema of the tables, a plain lower-case identifier.',
@@ -147,7 +147,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   METAD_STOP_DELAY: {
     meaning:
-      'How long a node [goes on serving](nodes.md#stopping-and-draining) after `SIGTERM`, so that a load balancer can drop it first. A duration such as `5s`; at most `30s`.',
+      'How long a node [goes on serving](../operations/nodes.md#stopping-and-draining) after `SIGTERM`, so that a load balancer can drop it first. A duration such as `5s`; at most `30s`.',
   },
   METAD_HTTP_CONNECTIONS_MAX: {
     meaning:
@@ -166,7 +166,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
       'Path of the tokens file, read again when it changes. See [Security](../operations/security.md).',
   },
   METAD_HTTP_TLS_CERT: {
-    meaning: 'Path of the HTTPS certificate, [read again](nodes.md#changed-files) when it changes.',
+    meaning: 'Path of the HTTPS certificate, [read again](../operations/nodes.md#changed-files) when it changes.',
   },
   METAD_HTTP_TLS_KEY: { meaning: 'Path of the private key of `METAD_HTTP_TLS_CERT`.' },
   METAD_HTTP_TLS_CA: {
@@ -188,7 +188,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   METAD_OIDC_OFFLINE_ACCESS: {
     meaning:
-      'With `on`, the dashboard requests the scope `offline_access`, which many providers require to [renew its token](dashboard.md#sign-in).',
+      'With `on`, the dashboard requests the scope `offline_access`, which many providers require to [renew its token](../operations/monitoring.md#sign-in).',
   },
   METAD_OIDC_DISCOVERY_TOKEN_FILE: {
     meaning:
@@ -250,16 +250,16 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   METAD_LEADER_ZONES: {
     meaning:
-      'Comma-separated zones (`METAD_ZONE`) whose nodes [lead while they can](nodes.md#leader-zones). Use the same value on all nodes.',
+      'Comma-separated zones (`METAD_ZONE`) whose nodes [lead while they can](../operations/nodes.md#leader-zones). Use the same value on all nodes.',
     otherwise: 'all zones',
   },
   METAD_AVOID_SLOW_NODE: {
     meaning:
-      '`off`: this node keeps its leaderships and its share of the requests while it is [slow](nodes.md#slow-nodes). It still reports that it is slow. It also does not [withdraw from its database](postgresql.md#when-one-node-loses-the-database).',
+      '`off`: this node keeps its leaderships and its share of the requests while it is [slow](../operations/nodes.md#slow-nodes). It still reports that it is slow. It also does not [withdraw from its database](../operations/postgresql.md#when-one-node-loses-the-database).',
   },
   METAD_LEVEL: {
     meaning:
-      'How the [feature level](upgrading.md#raise-the-feature-level) is raised. `manual`: by `metactl cluster level --raise`. `auto`: by the cluster, once all members have supported the new level for a day and a backup from the last 24 hours exists. Use the same value on all nodes.',
+      'How the [feature level](../operations/upgrading.md#raise-the-feature-level) is raised. `manual`: by `metactl cluster level --raise`. `auto`: by the cluster, once all members have supported the new level for a day and a backup from the last 24 hours exists. Use the same value on all nodes.',
   },
   METAD_TRACING: {
     meaning: '`on` or `off`. Without an endpoint, traces go to `http://127.0.0.1:4318`.',

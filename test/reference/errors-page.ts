@@ -26,7 +26,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
     'The position or cursor belongs to another incarnation of the cluster. `available` is the start of the current one.',
   TOO_LARGE: 'A size or count exceeds a limit. `limit` names it and `max` is its value.',
   RULE_VIOLATED:
-    'The command breaks a rule. `rule` is the stable id of that rule. The rule `feature-level` means that the cluster needs an [upgrade](upgrading.md).',
+    'The command breaks a rule. `rule` is the stable id of that rule. The rule `feature-level` means that the cluster needs an [upgrade](../operations/upgrading.md).',
   POSITION_NOT_REACHED:
     'The node is too far behind for the requested consistency, or a transaction is still open (`limit: transactionWait`). Retry after `retryAfterMs`.',
   RATE_LIMITED: 'The caller exceeded a rate limit. Retry after `retryAfterMs`.',
@@ -38,7 +38,7 @@ const MEANINGS: Readonly<Record<ErrorCode, string>> = {
     'The node does not lead the partition; `leader` names the one that does. Only leader subjects return this error.',
   PARTITION_MOVED: 'The key belongs to another partition. Refresh the partition map.',
   OVERLOADED:
-    'Too many requests are in progress, a transaction keeps a key locked (`limit` is `transactionWait`), [writes are paused](nodes.md#paused-writes) (`writesPaused`), or the keys of the OpenID provider cannot be fetched (`openIdKeys`). Retry after `retryAfterMs`.',
+    'Too many requests are in progress, a transaction keeps a key locked (`limit` is `transactionWait`), [writes are paused](../operations/nodes.md#paused-writes) (`writesPaused`), or the keys of the OpenID provider cannot be fetched (`openIdKeys`). Retry after `retryAfterMs`.',
   RESTORING: 'The SQL tables cannot be read at the moment. The message names the cause.',
   STORAGE_FULL:
     'Disk space or memory is nearly exhausted, as `limit` says. Renewals and removals are still accepted.',
@@ -203,13 +203,13 @@ The rules about deletion also apply to \`_children\`, the finalizer of a cascade
 
 ## References and checks
 
-[References and checks](kind-declaration.md#rules) reject requests with these values of \`details.rule\`.
+[References and checks](../guides/rules.md#rules) reject requests with these values of \`details.rule\`.
 
 ${ruleTable(CONSTRAINT_RULES)}
 
 ## Declared commands
 
-Kinds with [declared commands](kind-declaration.md#declared-commands) reject requests with these values of \`details.rule\`.
+Kinds with [declared commands](../guides/commands.md#declared-commands) reject requests with these values of \`details.rule\`.
 
 ${ruleTable(DECLARED_COMMAND_RULES)}
 
@@ -217,13 +217,13 @@ A condition of \`require\` fails with the rule \`check\`, and an expression that
 
 ## Computed and dropped fields
 
-Commands on kinds with [computed or dropped fields](kind-declaration.md#computed-fields) can be rejected with these values of \`details.rule\`.
+Commands on kinds with [computed or dropped fields](../guides/kinds.md#computed-fields) can be rejected with these values of \`details.rule\`.
 
 ${ruleTable(COMPUTED_FIELD_RULES)}
 
 ## Declared errors
 
-A kind's [\`errors\`](kind-declaration.md#declared-errors) add \`details.declared\`, with a \`code\` and optionally a \`message\`, to rejections with these rules:
+A kind's [\`errors\`](../guides/rules.md#declared-errors) add \`details.declared\`, with a \`code\` and optionally a \`message\`, to rejections with these rules:
 ${RULES_WITH_ERRORS.map(code).join(', ')}.
 
 ## Secret fields

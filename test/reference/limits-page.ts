@@ -317,7 +317,7 @@ function applicationRows(): Row[] {
       '`skip` throws',
     ],
     [
-      'Duration of a call in an [isolated](reference/read-models.md#isolate-the-namespaces) read model',
+      'Duration of a call in an [isolated](operations/read-models.md#isolate-the-namespaces) read model',
       `${seconds(ofClient('read-model/parking/call-timeout', 'handlerTimeoutMsDefault'))}, or ${code('handlerTimeoutMs')}`,
       'The call loses its tables, and its namespace is parked',
     ],
@@ -607,12 +607,12 @@ function kindRows(): Row[] {
     [
       'Remembered changes of a kind that ended a computation or removed a field',
       `${count(FIELD_HISTORY_LIMITS.changesMax)}, and ${bytes(FIELD_HISTORY_LIMITS.bytesMax)} together`,
-      'The oldest is [forgotten](reference/history.md#past-versions-after-a-kind-has-changed)',
+      'The oldest is [forgotten](guides/sql.md#past-versions-after-a-kind-has-changed)',
     ],
     [
       'Remembered first defaults of a kind',
       bytes(DEFAULT_HISTORY_LIMITS.bytesMax),
-      'Further ones are [not remembered](reference/history.md#defaults-of-past-versions)',
+      'Further ones are [not remembered](guides/sql.md#defaults-of-past-versions)',
     ],
     [
       'Expression',
@@ -751,9 +751,9 @@ function readRows(): Row[] {
       error('OVERLOADED', 'confirmations'),
     ],
     [
-      '[Named readers](reference/readers.md)',
+      '[Named readers](guides/caches.md#named-readers)',
       `${count(READER_LIMITS.perNameMax)} per name, ${count(READER_LIMITS.perNamespaceMax)} per namespace, ${count(READER_LIMITS.perPartitionMax)} per partition`,
-      'The cache [waits for room](reference/readers.md#registrations)',
+      'The cache [waits for room](guides/caches.md#registrations)',
     ],
     [
       'Closed readers that a partition remembers',
@@ -783,7 +783,7 @@ function readRows(): Row[] {
     ],
     ['Readers in a list', count(READER_LIMITS.listedMax), 'Those furthest behind are listed'],
     [
-      'Versions of [read models](reference/read-models.md#administration)',
+      'Versions of [read models](operations/read-models.md#administration)',
       `${count(READ_MODEL_LIMITS.perNamespaceMax)} per namespace, ${count(READ_MODEL_LIMITS.perPartitionMax)} per partition`,
       'A further one runs unregistered',
     ],
@@ -839,7 +839,7 @@ function quotaRows(): Row[] {
       error('QUOTA_EXCEEDED', 'room'),
     ],
     [
-      'Logged bytes of [rejected commands](reference/nodes.md#rejected-commands) per node',
+      'Logged bytes of [rejected commands](operations/nodes.md#rejected-commands) per node',
       `the memory quota, every ${seconds(sourceConstant('src/command/admission/rejected-bytes-quota.ts', 'refillMs'))}`,
       error('QUOTA_EXCEEDED', 'rejectedBytes'),
     ],
@@ -849,7 +849,7 @@ function quotaRows(): Row[] {
       error('OVERLOADED', 'commands'),
     ],
     [
-      'Further [explicit renewals](reference/nodes.md#renewals) in flight per node',
+      'Further [explicit renewals](operations/nodes.md#renewals) in flight per node',
       count(sourceConstant('src/command/admission/command-admission.ts', 'renewalSlotsMax')),
       'They count as other commands',
     ],
@@ -915,7 +915,7 @@ function nodeRows(): Row[] {
       'Further commands wait',
     ],
     [
-      'Log entries of the commands [in progress](reference/nodes.md#overload)',
+      'Log entries of the commands [in progress](operations/nodes.md#overload)',
       `those of one second, from ${count(sourceConstant(progress, 'entriesMin'))} to ${count(sourceConstant(progress, 'entriesMax'))}`,
       'Further commands wait',
     ],
@@ -950,7 +950,7 @@ function nodeRows(): Row[] {
       error('NO_LEADER'),
     ],
     [
-      'Requests that wait for the lease of a [queue group](reference/broker.md#silent-nodes)',
+      'Requests that wait for the lease of a [queue group](operations/broker.md#silent-nodes)',
       count(
         sourceConstant('src/transport/nats/queue-group/queue-group-subscriptions.ts', 'waitingMax'),
       ),
@@ -1027,7 +1027,7 @@ function nodeRows(): Row[] {
       `${error('STORAGE_FULL', 'memory')} if a record would grow`,
     ],
     [
-      '[Free disk space](reference/nodes.md#disk-space) of the leader and a majority',
+      '[Free disk space](operations/nodes.md#disk-space) of the leader and a majority',
       `at least ${bytes(freeBytes)}`,
       `${error('STORAGE_FULL', 'disk')} except for renewals, releases and removals`,
     ],
@@ -1357,9 +1357,9 @@ ${limitTable(metactlRows())}
   node holds every partition, so more nodes add storage and write throughput only with a
   [replication factor](operations/members.md#set-a-replication-factor). A restore needs one machine that can hold
   all records.
-- Only [a restore](operations/layout.md#change-the-layout) changes the number of partitions or the gathered namespaces, and writes pause meanwhile.
+- Only [a restore](operations/members.md#change-the-layout) changes the number of partitions or the gathered namespaces, and writes pause meanwhile.
 - While transactions span partitions, [one node writes all rows](guides/sql.md#whole-reads) of the shared tables.
-- Give all nodes [the same amount of memory](reference/nodes.md#memory).
+- Give all nodes [the same amount of memory](operations/nodes.md#memory).
 - A restart loads all records and replays the log entries after the last snapshots, so its duration
   grows with the number of records. [Benchmarks](benchmarks.md#restart) has the figures.
 - An indexed label that changes often is the most expensive write in PostgreSQL, because each change
@@ -1378,7 +1378,7 @@ ${limitTable(metactlRows())}
 - [TypeScript rules](guides/typescript-rules.md) must decide old log entries as they did originally.
   A node [checks changed rules](operations/runbook.md#a-node-refuses-new-rules) only against the results that were
   recorded. Otherwise only the comparison of replicas reveals a rule that breaks this requirement.
-- A node counts as [slow](reference/nodes.md#slow-nodes) only in comparison with a faster majority, and a slow disk
+- A node counts as [slow](operations/nodes.md#slow-nodes) only in comparison with a faster majority, and a slow disk
   only once it is written to.
 `;
 }

@@ -38,7 +38,7 @@ const ENVIRONMENT = [
   ],
   [
     '`NATS_TLS_STRICT_HOST`',
-    "`off` accepts a broker's [certificate for `localhost`](broker.md#tls) at another address. So does `tls_strict_host: false` in a context. An explicit `on` or `true` overrides the other setting.",
+    "`off` accepts a broker's [certificate for `localhost`](../operations/broker.md#tls) at another address. So does `tls_strict_host: false` in a context. An explicit `on` or `true` overrides the other setting.",
   ],
   [
     '`NATS_INBOX_PREFIX`',

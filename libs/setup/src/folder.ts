@@ -35,7 +35,7 @@ export const SECRETS_PATH = 'secrets.yaml';
 export const RECORD_PATH = 'written.json';
 const LOCK_PATH = '.lock';
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 };
-const HEADER = '# After an edit, run `metad setup update`. See docs/reference/setup.md.\n';
+const HEADER = '# After an edit, run `metad setup update`. See docs/operations/setup.md.\n';
 
 /** With its core schema, the library would write `01` back as `1`. */
 const SCALARS_AS_WRITTEN = { schema: 'failsafe', customTags: ['null' as const] };

@@ -15,7 +15,7 @@ import {
 
 export const SETTING_FLAGS_USAGE = `  --broker <urls>          the brokers, such as tls://nats-1:4222,tls://nats-2
   --broker-form <form>     the form of broker.conf: ${BROKER_FORMS.join(', ')};
-                           see docs/reference/broker.md
+                           see docs/operations/broker.md
   --strict-broker-host on|off
                            refuse a broker's certificate for localhost at
                            another address; on in a new set-up

@@ -25,7 +25,7 @@ import { openTestDatabase } from '../../fixtures/test-database.js';
 // and the database's URL differ.
 
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-const DEPLOY = 'docs/operations/deploy.md';
+const DEPLOY = 'docs/operations/production.md';
 const projects = mkdtempSync(join(tmpdir(), 'metad-reader-'));
 
 let folder: string;

@@ -27,7 +27,7 @@ export function filesOf(page: string): Record<string, string> {
 
 /** The declaration of the kind of the custom kinds guide. */
 export function gpuPoolYaml(): string {
-  const guide = read('docs/guides/custom-kinds.md');
+  const guide = read('docs/guides/kinds.md');
   return /gpu-pool\.yaml <<'END'\n(.*?)^END$/ms.exec(guide)?.[1] ?? '';
 }
 
@@ -72,12 +72,12 @@ const PAGES = [
   'docs/guides/node-client.md',
   'libs/client/README.md',
   'docs/guides/locks-and-elections.md',
-  'docs/guides/discovery.md',
+  'docs/guides/built-in-kinds.md',
   'docs/guides/reconcilers.md',
   'docs/guides/capacity.md',
   'docs/guides/transactions.md',
   'docs/guides/changing-kinds.md',
-  'docs/reference/client-api.md',
+  'docs/guides/node-client.md',
 ];
 
 export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {

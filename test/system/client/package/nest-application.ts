@@ -118,7 +118,7 @@ export function buildGuideApplication(packed: PackedClient): string {
     'reflect-metadata',
     '@types/node',
   );
-  const files = filesOf('docs/reference/nest-api.md');
+  const files = filesOf('docs/guides/nest.md');
   for (const [name, before, after, imports] of EDITS) {
     if (!files[name]?.includes(before)) throw new Error(`the guide's ${name} lacks ${before}`);
     files[name] = `${imports}\n${files[name].replace(before, after)}`;

@@ -10,9 +10,9 @@ import type { PackedClient } from './packed-client.js';
 // beside the README's kinds and the read model of the guide.
 
 const PAGES = [
-  'docs/reference/nest-api.md',
-  'docs/reference/read-models.md',
-  'docs/reference/readers.md',
+  'docs/guides/nest.md',
+  'docs/guides/read-models.md',
+  'docs/guides/caches.md',
 ];
 
 const PACKAGES = [
@@ -82,7 +82,7 @@ export function referenceFragmentsChapter(packed: () => PackedClient): void {
       'metad-kinds.ts': generatedKinds(yaml),
       'metad-cqrs.ts': generateCqrsClasses(parseKinds(yaml)),
       'moves.ts': filesOf('docs/guides/read-models.md')['src/moves.ts'],
-      'reports.module.ts': filesOf('docs/reference/nest-api.md')['reports.module.ts'],
+      'reports.module.ts': filesOf('docs/guides/nest.md')['reports.module.ts'],
     };
     for (const page of PAGES) {
       const fragments = fragmentsOf(page);

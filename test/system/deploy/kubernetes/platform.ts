@@ -59,7 +59,7 @@ export class Platform {
 
   /** Follows the manual of a source tree up to `helm install`, and returns that command. */
   async prepare(root = repository): Promise<string> {
-    const [init, creations] = Page.read('docs/operations/deploy.md', root).blocks('Kubernetes');
+    const [init, creations] = Page.read('docs/operations/production.md', root).blocks('Kubernetes');
     this.useRelease(root);
     writeFileSync(this.pathOf('ca.crt'), this.authority.cert);
     this.issueCertificate();

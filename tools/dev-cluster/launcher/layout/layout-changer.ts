@@ -20,7 +20,7 @@ class UnreportedBackupSource extends AdminApiBackupSource {
   override async note(): Promise<void> {}
 }
 
-/** Runs the steps of docs/operations/layout.md on running nodes. `signal` interrupts them. */
+/** Runs the steps of docs/operations/members.md on running nodes. `signal` interrupts them. */
 export class LayoutChanger {
   constructor(
     private readonly admin: ClusterAdmin,

@@ -1,4 +1,4 @@
-// Decides the computed fields of a put or patch. docs/reference/kind-declaration.md states the rules.
+// Decides the computed fields of a put or patch. docs/guides/kinds.md states the rules.
 //
 // A renamed field is stored under both names, each computed from the other. Filters, watches, SQL
 // and released clients thus work with either name, and nothing is converted on read.

@@ -14,7 +14,7 @@ import { execute, openTestDatabase } from '../../../../fixtures/test-database.js
 // The tests of each flag share one cluster, and run in order.
 
 const GUIDE = readFileSync(
-  join(import.meta.dirname, '../../../../../docs/operations/layout.md'),
+  join(import.meta.dirname, '../../../../../docs/operations/members.md'),
   'utf8',
 );
 const site = {
