@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 
@@ -9,7 +9,7 @@ function sourcesIn(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);
     if (entry.isDirectory()) return SKIPPED_FOLDERS.has(entry.name) ? [] : sourcesIn(path);
-    return /\.(tsx?|mjs)$/.test(entry.name) ? [relative(ROOT, path).replaceAll('\\', '/')] : [];
+    return /\.(tsx?|[cm]js)$/.test(entry.name) ? [relative(ROOT, path).replaceAll('\\', '/')] : [];
   });
 }
 
@@ -17,7 +17,6 @@ const sources = ['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'].flat
   sourcesIn(join(ROOT, folder)),
 );
 const read = (path: string) => readFileSync(join(ROOT, path), 'utf8');
-const isMissing = (path: string) => !existsSync(join(ROOT, path));
 const containing = (pattern: RegExp) => (path: string) => pattern.test(read(path));
 
 describe('the repository', () => {
@@ -55,22 +54,6 @@ describe('the repository', () => {
     );
     const files = quoted.filter((name) => name.endsWith('.ts'));
     expect(files.filter((name) => !sources.some((path) => path.endsWith(name)))).toEqual([]);
-  });
-
-  // A path that is gone would silently take a suite out of the selection for a change.
-  it('has every path that a suite says it covers', () => {
-    const missing = [...sources, ...sourcesIn(join(ROOT, 'examples'))].flatMap((file) =>
-      Array.from(read(file).matchAll(/^\/\/ @covers (.+)$/gm), ([, line]) => line.split(' '))
-        .flat()
-        .filter(isMissing)
-        .map((path) => `${file} covers ${path}`),
-    );
-    expect(missing).toEqual([]);
-  });
-
-  it('has every suite whose time is recorded', () => {
-    const { quick, system } = JSON.parse(read('test/run/durations.json'));
-    expect(Object.keys({ ...quick, ...system }).filter(isMissing)).toEqual([]);
   });
 
   it('has no skipped or focused test and no marker of unfinished work', () => {

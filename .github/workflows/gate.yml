@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The gate selects suites by the history, and builds earlier releases from it.
+          # Some tests read the files of earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
       # Without an environment to create, this action only puts micromamba on the PATH.

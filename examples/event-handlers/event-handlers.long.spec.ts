@@ -39,7 +39,7 @@ it('has every file as the manual shows it, and loads every module', () => {
   expect(read(import.meta.dirname, 'src/main.ts')).toContain(`[${modules.join(', ')}]`);
 });
 
-describeWith(missingNatsServer() ?? (await missingPostgres()), 'the modules of the guide', () => {
+describeWith(missingNatsServer() ?? missingPostgres(), 'the modules of the guide', () => {
   const TENANTS = Array.from({ length: 12 }, (_, at) => `tenant-${at}`);
   const brokers: NatsServer[] = [];
   const processes = new Set<TestNode>();

@@ -174,148 +174,140 @@ it('is quoted word for word in the guide', () => {
   }
 });
 
-describeWith(
-  missingNatsServer() ?? (await missingPostgres()),
-  'a back end of many customers',
-  () => {
-    beforeAll(async () => {
-      home = mkdtempSync(join(tmpdir(), 'metad-customers-'));
-      postgres = await OwnPostgres.start();
-      await startCluster();
-      // The models share the nodes' database, so that one query can compare their tables with metad's.
-      const DATABASE_URL = new URL('/nodes', postgres.url).href;
-      pool = new Pool({ connectionString: DATABASE_URL, options: POOL_OPTIONS });
-      const env = { ...readSettings('setup/application.env'), DATABASE_URL };
-      app = new InstalledExample(join(home, 'read-models'), env);
-      await app.install();
-      await app.buildRelease();
-      await type(
-        'metactl apply -f read-models/kinds',
-        'metactl cmd PutCell --set cell=eu-1 slots=20',
-      );
-      await Promise.all(['a', 'b'].map((name) => app.deploy(name)));
-    }, installTimeoutMs);
+describeWith(missingNatsServer() ?? missingPostgres(), 'a back end of many customers', () => {
+  beforeAll(async () => {
+    home = mkdtempSync(join(tmpdir(), 'metad-customers-'));
+    postgres = await OwnPostgres.start();
+    await startCluster();
+    // The models share the nodes' database, so that one query can compare their tables with metad's.
+    const DATABASE_URL = new URL('/nodes', postgres.url).href;
+    pool = new Pool({ connectionString: DATABASE_URL, options: POOL_OPTIONS });
+    const env = { ...readSettings('setup/application.env'), DATABASE_URL };
+    app = new InstalledExample(join(home, 'read-models'), env);
+    await app.install();
+    await app.buildRelease();
+    await type(
+      'metactl apply -f read-models/kinds',
+      'metactl cmd PutCell --set cell=eu-1 slots=20',
+    );
+    await Promise.all(['a', 'b'].map((name) => app.deploy(name)));
+  }, installTimeoutMs);
 
-    afterEach(() => {
-      expect(writers.flatMap(({ failures }) => failures.splice(0))).toEqual([]);
+  afterEach(() => {
+    expect(writers.flatMap(({ failures }) => failures.splice(0))).toEqual([]);
+  });
+
+  afterAll(async () => {
+    await Promise.all([
+      app?.close(),
+      pool?.end(),
+      ...[...nodes.values()].map((node) => node.kill()),
+    ]);
+    await Promise.all([broker?.stop(), postgres?.close()]);
+    rmSync(home, { recursive: true, force: true });
+  });
+
+  it('places and seeds the customers, and provisions and bills their volumes', async () => {
+    for (const customer of CUSTOMERS)
+      await app.http('b', `customers/${customer}`, { company: customer, cell: 'eu-1' });
+    const seeds = CUSTOMERS.map((customer) => `('c-${customer}', 'main')`).join(',');
+    await expectSameRows(pool, 'SELECT namespace, project FROM project', `VALUES ${seeds}`);
+    for (const customer of CUSTOMERS)
+      await Promise.all(VOLUMES.map((volume) => createVolume(customer, volume)));
+    await expectRightRowsAfter(async () => {
+      const list = await type(...guide.commands('Bill all customers with one model'));
+      expect(list).toMatch(/^bill +1 +_all +following/m);
     });
+  });
 
-    afterAll(async () => {
-      await Promise.all([
-        app?.close(),
-        pool?.end(),
-        ...[...nodes.values()].map((node) => node.kill()),
-      ]);
-      await Promise.all([broker?.stop(), postgres?.close()]);
-      rmSync(home, { recursive: true, force: true });
+  it("loses nothing when a node and the provisioner's instance are killed", async () => {
+    await expectRightRowsAfter(async () => {
+      const node = JSON.parse(await type('metactl partition list -o json')).at(-1).leader;
+      const [{ owner }] = await sql(`SELECT owner FROM _lock WHERE "group" = 'provision'`);
+      const [instance] = [...app.serving].find(([, { child }]) => owner.includes(`:${child.pid}:`));
+      await Promise.all([nodes.get(node).kill(), app.kill(instance)]);
+      await writersGoOn();
+      await post('acme/volumes/main/late', { gb: 1, description: 'After the failure' });
+      sizes.set('c-acme/main/late', 1);
+      await type('metactl wait volume main/late -n c-acme --for reconciled');
+      await Promise.all([startNode(node), app.deploy(instance)]);
     });
+  });
 
-    it('places and seeds the customers, and provisions and bills their volumes', async () => {
-      for (const customer of CUSTOMERS)
-        await app.http('b', `customers/${customer}`, { company: customer, cell: 'eu-1' });
-      const seeds = CUSTOMERS.map((customer) => `('c-${customer}', 'main')`).join(',');
-      await expectSameRows(pool, 'SELECT namespace, project FROM project', `VALUES ${seeds}`);
-      for (const customer of CUSTOMERS)
-        await Promise.all(VOLUMES.map((volume) => createVolume(customer, volume)));
-      await expectRightRowsAfter(async () => {
-        const list = await type(...guide.commands('Bill all customers with one model'));
-        expect(list).toMatch(/^bill +1 +_all +following/m);
-      });
+  it('undoes the changes of one customer', async () => {
+    writingCustomers = CUSTOMERS.filter((customer) => customer !== 'globex');
+    await expectRightRowsAfter(async () => {
+      const since = new Date().toISOString();
+      await post('globex/volumes/main/logs/growth', { gb: 1_000 });
+      await post('globex/volumes/main/mistake', { gb: 1, description: 'A mistake' });
+      await type('metactl delete volume main/data -n c-globex');
+      const volumes = `SELECT name FROM volume WHERE namespace = 'c-globex' AND generation = observed_generation`;
+      await expectSameRows(pool, volumes, `VALUES ('logs'), ('mistake')`);
+      await type(...guide.commands('Undo one customer').map((line) => line.replace('2h', since)));
     });
+  });
 
-    it("loses nothing when a node and the provisioner's instance are killed", async () => {
-      await expectRightRowsAfter(async () => {
-        const node = JSON.parse(await type('metactl partition list -o json')).at(-1).leader;
-        const [{ owner }] = await sql(`SELECT owner FROM _lock WHERE "group" = 'provision'`);
-        const [instance] = [...app.serving].find(([, { child }]) =>
-          owner.includes(`:${child.pid}:`),
-        );
-        await Promise.all([nodes.get(node).kill(), app.kill(instance)]);
-        await writersGoOn();
-        await post('acme/volumes/main/late', { gb: 1, description: 'After the failure' });
-        sizes.set('c-acme/main/late', 1);
-        await type('metactl wait volume main/late -n c-acme --for reconciled');
-        await Promise.all([startNode(node), app.deploy(instance)]);
-      });
+  it('lets a customer leave, and refuses its name afterwards', async () => {
+    writingCustomers = [...BYSTANDERS, 'globex'];
+    await expectRightRowsAfter(async () => {
+      await type(...guide.commands('Let a customer leave'));
+      for (const volume of VOLUMES) sizes.delete(`c-initech/${volume}`);
     });
+    for (const table of ['history', 'bill_v1.charge'])
+      expect(await sql(`SELECT * FROM ${table} WHERE namespace = 'c-initech'`)).toEqual([]);
+    expect(await sql('SELECT free::int FROM cell')).toEqual([{ free: 20 - CUSTOMERS.length + 1 }]);
+    const signUp = app.http('a', 'customers/initech', { company: 'Another', cell: 'eu-1' });
+    await expect(signUp).rejects.toThrow('PRECONDITION_FAILED');
+    await expect(createVolume('initech', 'main/late')).rejects.toThrow('parent-exists');
+  });
 
-    it('undoes the changes of one customer', async () => {
-      writingCustomers = CUSTOMERS.filter((customer) => customer !== 'globex');
-      await expectRightRowsAfter(async () => {
-        const since = new Date().toISOString();
-        await post('globex/volumes/main/logs/growth', { gb: 1_000 });
-        await post('globex/volumes/main/mistake', { gb: 1, description: 'A mistake' });
-        await type('metactl delete volume main/data -n c-globex');
-        const volumes = `SELECT name FROM volume WHERE namespace = 'c-globex' AND generation = observed_generation`;
-        await expectSameRows(pool, volumes, `VALUES ('logs'), ('mistake')`);
-        await type(...guide.commands('Undo one customer').map((line) => line.replace('2h', since)));
-      });
-    });
-
-    it('lets a customer leave, and refuses its name afterwards', async () => {
-      writingCustomers = [...BYSTANDERS, 'globex'];
-      await expectRightRowsAfter(async () => {
-        await type(...guide.commands('Let a customer leave'));
-        for (const volume of VOLUMES) sizes.delete(`c-initech/${volume}`);
-      });
-      for (const table of ['history', 'bill_v1.charge'])
-        expect(await sql(`SELECT * FROM ${table} WHERE namespace = 'c-initech'`)).toEqual([]);
-      expect(await sql('SELECT free::int FROM cell')).toEqual([
-        { free: 20 - CUSTOMERS.length + 1 },
-      ]);
-      const signUp = app.http('a', 'customers/initech', { company: 'Another', cell: 'eu-1' });
-      await expect(signUp).rejects.toThrow('PRECONDITION_FAILED');
-      await expect(createVolume('initech', 'main/late')).rejects.toThrow('parent-exists');
-    });
-
-    it('serves the other customers while one floods', async () => {
-      let [requests, rejections, isFlooding] = [0, 0, true];
-      const flood = async () => {
-        while (isFlooding)
-          await createVolume('hooli', `main/v${(requests += 1)}`).catch((error) => {
-            if (!error.message.includes('QUOTA_EXCEEDED')) throw error;
-            rejections += 1;
-          });
-      };
-      await expectRightRowsAfter(async () => {
-        expect(await type(...guide.commands('Limit one customer'))).toContain('c-hooli');
-        const others = eventually('the quota rejects the flood', () => rejections > 100)
-          .then(writersGoOn)
-          .finally(() => (isFlooding = false));
-        await Promise.all([others, ...Array.from({ length: 32 }, flood)]);
-      });
-    });
-
-    it("gives a customer's token nothing of another customer", async () => {
-      const url = `http://127.0.0.1:${readSettings('etc/metad/n1.env').METAD_HTTP_PORT}/api/v1`;
-      const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-      const query = (path: string, params = {}) =>
-        fetch(`${url}/queries/${path}`, {
-          method: 'POST',
-          headers,
-          body: JSON.stringify({ params }),
+  it('serves the other customers while one floods', async () => {
+    let [requests, rejections, isFlooding] = [0, 0, true];
+    const flood = async () => {
+      while (isFlooding)
+        await createVolume('hooli', `main/v${(requests += 1)}`).catch((error) => {
+          if (!error.message.includes('QUOTA_EXCEEDED')) throw error;
+          rejections += 1;
         });
-      const { items } = await (await query('c-acme/ListVolumes')).json();
-      expect(items.map(({ namespace }) => namespace)).toEqual(['c-acme', 'c-acme', 'c-acme']);
-      for (const namespace of ['c-globex', 'fleet', '_all']) {
-        const replies = await Promise.all([
-          query(`${namespace}/ListVolumes`),
-          query(`${namespace}/GetVolume`, { project: 'main', name: 'logs' }),
-          fetch(`${url}/watch/${namespace}?from=snapshot&kind=volume`, { headers }),
-        ]);
-        expect([namespace, ...replies.map(({ status }) => status)]).toEqual([
-          namespace,
-          403,
-          403,
-          403,
-        ]);
-      }
+    };
+    await expectRightRowsAfter(async () => {
+      expect(await type(...guide.commands('Limit one customer'))).toContain('c-hooli');
+      const others = eventually('the quota rejects the flood', () => rejections > 100)
+        .then(writersGoOn)
+        .finally(() => (isFlooding = false));
+      await Promise.all([others, ...Array.from({ length: 32 }, flood)]);
     });
+  });
 
-    it('has bills that a replay confirms, and has needed no further permission', async () => {
-      expect(await type('metactl read-model verify bill -n fleet')).toMatch(/live tables +equal/);
-      expect(readFileSync(join(home, 'nats.log'), 'utf8')).not.toContain('Violation');
-      expect(guide.listUnusedSections()).toEqual([]);
-    });
-  },
-);
+  it("gives a customer's token nothing of another customer", async () => {
+    const url = `http://127.0.0.1:${readSettings('etc/metad/n1.env').METAD_HTTP_PORT}/api/v1`;
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+    const query = (path: string, params = {}) =>
+      fetch(`${url}/queries/${path}`, {
+        method: 'POST',
+        headers,
+        body: JSON.stringify({ params }),
+      });
+    const { items } = await (await query('c-acme/ListVolumes')).json();
+    expect(items.map(({ namespace }) => namespace)).toEqual(['c-acme', 'c-acme', 'c-acme']);
+    for (const namespace of ['c-globex', 'fleet', '_all']) {
+      const replies = await Promise.all([
+        query(`${namespace}/ListVolumes`),
+        query(`${namespace}/GetVolume`, { project: 'main', name: 'logs' }),
+        fetch(`${url}/watch/${namespace}?from=snapshot&kind=volume`, { headers }),
+      ]);
+      expect([namespace, ...replies.map(({ status }) => status)]).toEqual([
+        namespace,
+        403,
+        403,
+        403,
+      ]);
+    }
+  });
+
+  it('has bills that a replay confirms, and has needed no further permission', async () => {
+    expect(await type('metactl read-model verify bill -n fleet')).toMatch(/live tables +equal/);
+    expect(readFileSync(join(home, 'nats.log'), 'utf8')).not.toContain('Violation');
+    expect(guide.listUnusedSections()).toEqual([]);
+  });
+});

@@ -284,7 +284,7 @@ async function createVolume(namespace: string): Promise<void> {
   await customer.command<string>('CreateVolume', { ...VOLUME, gb: 10, description: 'Files' });
 }
 
-describeWith(await missingPostgres(), `a back end of 200 customers, with seed ${testSeed}`, () => {
+describeWith(missingPostgres(), `a back end of 200 customers, with seed ${testSeed}`, () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({
       nodes: 3,

@@ -239,7 +239,7 @@ async function createRecords(): Promise<void> {
   firstMonth = item.createdAt.slice(0, 7);
 }
 
-describeWith(await missingPostgres(), 'the example of read models', () => {
+describeWith(missingPostgres(), 'the example of read models', () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({
       // The application uses the default subjects, so it needs a broker of its own.

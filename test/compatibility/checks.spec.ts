@@ -1,4 +1,4 @@
-import { afterAll, expect, it, jest } from '@jest/globals';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { parseNewKindDeclaration, WorkBudget } from '@metad/kinds/rules';
 import { checkInvariants, checkTransitions } from '../../libs/kinds/src/rules/checks/run-checks.js';
 import { readGoldenJson } from './released-files.js';
@@ -54,7 +54,8 @@ const CASES = [
   [{ size: 0, name: 'root' }, 'size: the check grows requires self > oldSelf', {}],
 ];
 
-const budgets = jest.spyOn(WorkBudget, 'within');
+let budgets;
+beforeAll(() => void (budgets = jest.spyOn(WorkBudget, 'within')));
 afterAll(() => budgets.mockRestore());
 
 function evaluate(written, { data, before = null }, level = 10) {

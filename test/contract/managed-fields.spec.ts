@@ -1,3 +1,4 @@
+import { compileFunction } from 'node:vm';
 import { transformSync } from '@swc/core';
 import { readKindFiles } from '@metad/metactl/kinds/kind-files.js';
 import { generateTypeScript } from '@metad/metactl/kinds/typescript.js';
@@ -6,11 +7,13 @@ import { describeManagedFields, KINDS, KINDS_FILE } from './managed-fields.suite
 
 describeManagedFields('in MemoryMetad with kinds from YAML', () => memoryWay(KINDS));
 
-describeManagedFields('in MemoryMetad with generated kinds', async () => {
+describeManagedFields('in MemoryMetad with generated kinds', () => {
   const { code } = transformSync(generateTypeScript(readKindFiles([KINDS_FILE])), {
     swcrc: false,
+    module: { type: 'commonjs' },
     jsc: { parser: { syntax: 'typescript' } },
   });
-  const { kinds } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
-  return memoryWay(kinds);
+  const generated = {};
+  compileFunction(code, ['exports'])(generated);
+  return memoryWay(generated.kinds);
 });

@@ -1,11 +1,12 @@
+import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeEach, expect, it } from '@jest/globals';
-import { exportJWK, generateKeyPair, SignJWT } from 'jose';
+import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
+import { SignJWT } from 'jose';
 import { KeysUnavailableError, OpenIdProvider } from '../../src/auth/oidc/open-id-provider.js';
 import { BearerTokenAuthenticator } from '../../src/auth/tokens/bearer-token-authenticator.js';
 import { TokenStore } from '../../src/auth/tokens/token-store.js';
@@ -23,8 +24,9 @@ const groups = [
   { group: 'billing', role: 'reader' },
 ];
 writeFileSync(tokensFile, JSON.stringify({ groups }));
-const { publicKey, privateKey } = await generateKeyPair('RS256');
-const keys = [{ ...(await exportJWK(publicKey)), use: 'sig', alg: 'RS256', kid: 'one' }];
+const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+const keys = [{ ...publicKey.export({ format: 'jwk' }), use: 'sig', alg: 'RS256', kid: 'one' }];
+let issuer: string;
 let extraMetadata: object;
 let now: number;
 
@@ -43,9 +45,11 @@ const server = createServer(({ url, headers }, response) => {
   else if (!headers.accept?.includes(type)) response.writeHead(406).end();
   else response.setHeader('content-type', type).end(JSON.stringify(isKeys ? { keys } : metadata));
 });
-await once(server.listen(0, '127.0.0.1'), 'listening');
-const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
 beforeEach(() => {
   now = Date.now();
   extraMetadata = {};

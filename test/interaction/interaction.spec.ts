@@ -5,7 +5,7 @@ import { readScriptHeaderComment, runInteractionScript } from '@metad/raft/testi
 
 // Every script is a golden file that contains commands, `---` and the expected output. To see how a
 // change affects the scripts, regenerate them and read the diff:
-//     INTERACTION_REWRITE=1 npm run jest -- test/interaction
+//     INTERACTION_REWRITE=1 npx jest test/interaction
 const rewrite = process.env['INTERACTION_REWRITE'] === '1';
 
 const chapters = readdirSync(import.meta.dirname, { withFileTypes: true })

@@ -3,7 +3,7 @@
  * repeats the suite, and reports nothing if the suite then passes.
  *
  * Jest has no event for such an exit, so this reporter learns of the workers from Node's diagnostics
- * channel. It also adds its messages to the results as `workerExits`, which `test/run/jest.ts` reads.
+ * channel. It also adds its messages to the results as `workerExits`, which `.ci/summary.mjs` reads.
  */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { relative } from 'node:path';

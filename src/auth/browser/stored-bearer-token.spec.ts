@@ -1,9 +1,9 @@
-import { afterAll, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { StoredBearerToken } from './stored-bearer-token.js';
 
 // The provider's clock is far behind the browser's.
 const idToken = (sub: string) => `e30.${btoa(JSON.stringify({ sub, iat: 0, exp: 100 }))}.x`;
-const fetched = jest.spyOn(globalThis, 'fetch');
+let fetched;
 const answerWith = (status: number, body: object) =>
   fetched.mockImplementation(async () => Response.json(body, { status }));
 
@@ -22,10 +22,10 @@ beforeEach(() => {
   stored = new StoredBearerToken(tab, () => now);
   const endpoint = { clientId: 'metad', token: '/token' };
   stored.setIssued(endpoint, { idToken: idToken('old'), refreshToken: 'first' });
-  fetched.mockClear();
+  fetched = jest.spyOn(globalThis, 'fetch');
   answerWith(200, { id_token: idToken('new') });
 });
-afterAll(() => void fetched.mockRestore());
+afterEach(() => void fetched.mockRestore());
 
 it('renews once after three quarters of the lifetime, and keeps an unrotated refresh token', async () => {
   now += 74_000;

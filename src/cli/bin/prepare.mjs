@@ -19,7 +19,6 @@ const SOURCES = [
   'benchmark',
   'examples/control-plane/src',
   'test/cluster',
-  'test/run',
   'test/reference',
 ];
 const SETTINGS = [
@@ -121,10 +120,10 @@ export function fingerprint(root) {
 }
 
 /**
- * True if a file or folder counts as a build input. Markdown files, benchmark results and `dist`
- * folders are in the source tree but do not affect the build.
+ * True if a file or folder counts as a build input. Markdown files, suites, benchmark results and
+ * `dist` folders are in the source tree but do not affect the build.
  */
-const isSource = (name) => !['results', 'dist'].includes(name) && !name.endsWith('.md');
+const isSource = (name) => !['results', 'dist'].includes(name) && !/\.(md|spec\.ts)$/.test(name);
 
 function visit(path, hash) {
   const found = statSync(path, { throwIfNoEntry: false });

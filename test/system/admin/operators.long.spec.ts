@@ -27,7 +27,7 @@ const cases =
     : [{ name: 'the given sequence', steps: sequence, isGathered: gather }];
 if (!sequence && !seed && !gather) cases.push(caseOf(CI_SEEDS[0], true));
 
-const missing = missingNatsServer() ?? (await missingPostgres());
+const missing = missingNatsServer() ?? missingPostgres();
 // A soak that skipped every seed must not pass.
 if (options && missing) throw new Error(missing);
 

@@ -21,7 +21,7 @@ const Arrival = new EntitySchema<{ id: string }>({
   columns: { id: { type: 'text', primary: true } },
 });
 
-describeWith(missingPgBouncer() ?? (await missingPostgres()), 'a TypeORM checkpoint', () => {
+describeWith(missingPgBouncer() ?? missingPostgres(), 'a TypeORM checkpoint', () => {
   let postgres: OwnPostgres;
   let url: string;
   let client, placed, errors, cleanups, afterInsert;

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, afterEach, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { bundleNodeProgram } from '../../fixtures/bundle-node-program.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { SMALL_SEGMENTS } from '../../fixtures/cluster/test-node.js';
@@ -11,12 +11,15 @@ import { buildRelease, buildTimeoutMs, releaseNamed } from '../../fixtures/relea
 import { isFullRun } from '../../fixtures/share.js';
 
 const source = join(import.meta.dirname, '../../fixtures/rules-node.mjs');
-const { path: program, remove } = await bundleNodeProgram(source);
-const options = { program, partitions: 1, env: { ...SMALL_SEGMENTS, RULES: 'first' } };
+let program, remove, options;
 let cluster: TestCluster;
 
+beforeAll(async () => {
+  ({ path: program, remove } = await bundleNodeProgram(source));
+  options = { program, partitions: 1, env: { ...SMALL_SEGMENTS, RULES: 'first' } };
+});
 afterEach(() => cluster.close());
-afterAll(remove);
+afterAll(() => remove());
 
 const launch = (node, RULES, env = {}) => cluster.launch(node, { env: { RULES, ...env } });
 const send = (command, name, data = {}) =>

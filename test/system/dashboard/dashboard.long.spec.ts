@@ -34,7 +34,7 @@ const resources = 400;
 const partitions = 24;
 const phone = { width: 360, height: 760 };
 const screenshots = join(import.meta.dirname, '../../../docs/screenshots');
-/** `SCREENSHOTS=1 npm run test:system -- browser` writes the pictures of the guide anew. */
+/** `SCREENSHOTS=1 npx jest browser` writes the pictures of the guide anew. */
 const takesPictures = process.env['SCREENSHOTS'] === '1';
 
 const inBrowser = (name: string, body: () => void): void =>

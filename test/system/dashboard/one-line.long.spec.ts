@@ -16,7 +16,7 @@ const line = `    region: { type: 'text', optional: true, index: true },`;
 const declaration = 'libs/kinds/src/built-in/tenant.ts';
 
 const root = packageRoot();
-const parts = ['src', 'libs', 'migrations', 'tools', 'benchmark', 'test/cluster', 'test/run'];
+const parts = ['src', 'libs', 'migrations', 'tools', 'benchmark', 'test/cluster'];
 const settings = ['package.json', 'package-lock.json', 'nest-cli.json', '.swcrc'];
 const programs = ['test/reference', 'tsconfig.json', 'tsconfig.build.json'];
 

@@ -24,7 +24,7 @@ const READY = { status: 0, stdout: 'The role and the database are ready.\n', std
 
 // PostgreSQL 16 took most powers over other roles away from CREATEROLE.
 const VERSIONS = {
-  'the installed PostgreSQL': { missing: await missingPostgres(), install: () => findPostgres() },
+  'the installed PostgreSQL': { missing: missingPostgres(), install: () => findPostgres() },
   'PostgreSQL 18': {
     missing: missingMicromamba(),
     install: (folder: string) => installFromCondaForge(join(folder, 'conda'), 'postgresql=18'),

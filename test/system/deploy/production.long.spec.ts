@@ -151,7 +151,7 @@ it('has a maintenance page of at most 1,200 words', () => {
   expect(text.split(/\s+/).length).toBeLessThanOrEqual(1_200);
 });
 
-const missing = missingNatsServer() ?? missingProgram('promtool') ?? (await missingPostgres());
+const missing = missingNatsServer() ?? missingProgram('promtool') ?? missingPostgres();
 
 describeWith(missing, 'the set-up of metad init', () => {
   beforeAll(async () => {

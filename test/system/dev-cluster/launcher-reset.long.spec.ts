@@ -113,7 +113,7 @@ describe('the launcher on PGlite', () => {
   it('keeps the URL across a restart and a reset', () => restartAndReset('pglite'));
 });
 
-describeWith(await missingPostgres(), 'the launcher on PostgreSQL', () => {
+describeWith(missingPostgres(), 'the launcher on PostgreSQL', () => {
   // As root, the launcher then keeps PostgreSQL's files under /var/tmp.
   it('keeps the URL across a restart and a reset, also in a private folder', () => {
     chmodSync(folder, 0o700);

@@ -128,7 +128,7 @@ it('ends the nodes when the launcher is killed', async () => {
   }
 });
 
-describeWith(await missingPostgres(), 'a data folder that changes its database', () => {
+describeWith(missingPostgres(), 'a data folder that changes its database', () => {
   it('has every row in PostgreSQL, and reports that PGlite is unused', async () => {
     await restartOn('postgres');
     expect(folder.launcher.text).toContain(`${join(data, 'pglite')} is not used`);

@@ -94,5 +94,5 @@ function followPathOn(database: 'postgres' | 'pglite'): void {
   );
 }
 
-describeWith(await missingPostgres(), 'on PostgreSQL', () => followPathOn('postgres'));
+describeWith(missingPostgres(), 'on PostgreSQL', () => followPathOn('postgres'));
 describe('on PGlite', () => followPathOn('pglite'));

@@ -104,7 +104,7 @@ function testChange(...computed) {
     }));
 }
 
-describeWith(missingNatsServer() ?? (await missingPostgres()), 'shared rewrites', () => {
+describeWith(missingNatsServer() ?? missingPostgres(), 'shared rewrites', () => {
   beforeAll(async () => {
     brokers = await JetStreamBrokers.start();
     cluster = await TestCluster.open({

@@ -31,7 +31,7 @@ const ACCOUNT = {
   },
 };
 const { name: releaseName, commit } = newestRelease;
-const missing = missingNatsServer() ?? (await missingPostgres());
+const missing = missingNatsServer() ?? missingPostgres();
 
 let cluster: TestCluster;
 let login = {};

@@ -13,7 +13,7 @@ import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-clu
 // what they lack. The final rows must equal the acknowledged commands applied in log order, and so
 // must every list reply, up to the position that it reported.
 //
-//     KILLS=50 npm run test:system -- test/system/projection/kills.long.spec.ts
+//     KILLS=50 npx jest test/system/projection/kills.long.spec.ts
 
 const kills = Number(process.env['KILLS'] ?? 4);
 const random = seededRandom(testSeed);

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
 import { testSeed } from '../../fixtures/share.js';
 
-// For a long run: KILLS=500 npm run jest -- test/system/raft/kill-loop.long.spec.ts
+// For a long run: KILLS=500 npx jest test/system/raft/kill-loop.long.spec.ts
 const kills = Number(process.env['KILLS'] ?? 10);
 /** Maximum number of acknowledgements to wait for before killing the writer. */
 const promisesMax = 150;

@@ -107,7 +107,7 @@ async function expectAcknowledgedRecords() {
 }
 
 const { name: releaseName, commit } = newestRelease;
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 
 describeWith(
   missing,

@@ -20,7 +20,7 @@ import { Cluster, snapshotEntries } from './cluster.js';
 // drops an unrelated field, and `volume` renames `gb` to `mb`. The tests run in order.
 
 const { commit } = releaseNamed('0.5');
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 
 const tier = { type: 'text', default: 'basic' };
 const note = { type: 'text', optional: true };

@@ -17,7 +17,7 @@ import { Cluster, snapshotEntries } from './cluster.js';
 // Release 0.9 adds `price` with the default 1 and changes that to 5. The tests run in order.
 
 const { commit } = releaseNamed('0.9');
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 const env = { METAD_PARTITIONS: '1' };
 const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
 

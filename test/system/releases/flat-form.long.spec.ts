@@ -15,7 +15,7 @@ import {
 import { Cluster } from './cluster.js';
 
 const { commit } = releaseNamed('0.10');
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 
 const FLAT = { METAD_FORM: 'flat' };
 const OWN_TABLES = { METAD_FORM: 'nested', METAD_TABLES: 'own' };

@@ -28,8 +28,7 @@ import {
 // Release 0.6 could only spread its namespaces. The tests share one cluster, and run in order.
 
 const { commit, featureLevel } = releaseNamed('0.6');
-const missing =
-  missingHistory(commit) ?? missingGo() ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingGo() ?? missingNatsServer() ?? missingPostgres();
 
 const slots = 1_000_000;
 const tenants = Array.from({ length: 8 }, (_, at) => `t${at}`);

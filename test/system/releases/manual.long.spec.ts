@@ -44,7 +44,8 @@ const SUITES = {
   'test/system/deploy/permissions.long.spec.ts': '.',
   'test/system/transport/one-kind.long.spec.ts': '.',
   // The flat form and `get --reveal` without its private inboxes each have an upgrade step.
-  'test/system/secrets/access.long.spec.ts': '^(?!.*(flat form|with a warning if its user is denied))',
+  'test/system/secrets/access.long.spec.ts':
+    '^(?!.*(flat form|with a warning if its user is denied))',
   'test/system/transport/account-import.spec.ts': '.',
   'test/system/telemetry/observability.long.spec.ts': 'name only metrics and labels',
 };
@@ -169,10 +170,7 @@ function expectNamesOfRules(root: string): void {
 }
 
 const missing =
-  missingHistory(commit) ??
-  missingNatsServer() ??
-  missingProgram('minio') ??
-  (await missingPostgres());
+  missingHistory(commit) ?? missingNatsServer() ?? missingProgram('minio') ?? missingPostgres();
 
 describeWith(missing, `the examples and guides of release ${name}`, () => {
   let root: string;

@@ -21,7 +21,7 @@ import { execute } from '../../fixtures/test-database.js';
 import { Cluster, members } from './cluster.js';
 
 const { commit } = releaseNamed('0.9');
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
 const SCRIPT = 'schema print --upgrade --level 10 --schema metad --role metad_node';
 const pauseMs = 50;

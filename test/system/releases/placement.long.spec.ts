@@ -21,7 +21,7 @@ import { Cluster, type Row } from './cluster.js';
 
 const { name: releaseName, commit } = newestRelease;
 const missing =
-  missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres()) ?? missingChromium();
+  missingHistory(commit) ?? missingNatsServer() ?? missingPostgres() ?? missingChromium();
 const names = ['n1', 'n2', 'n3', 'n4'];
 const key = { tenantId: 'acme', resourceId: 'db-1' };
 

@@ -182,7 +182,7 @@ function testUpgradeFrom(commit, upgradeNodes) {
   });
 }
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
+const missingServers = missingNatsServer() ?? missingPostgres();
 
 for (const [{ name, commit }, way, upgradeNodes] of [
   [newestRelease, 'a rolling upgrade', rollForwardAndBack],

@@ -104,7 +104,7 @@ async function changeDisks(...computed) {
 }
 
 const { name: releaseName, commit } = newestRelease;
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 
 describeWith(
   missing,

@@ -44,7 +44,7 @@ import { describeReleasedPrograms } from './released-programs.suite.js';
 // directories and SQL schema. The tests share that cluster and run in order: those that only read come
 // first, and the restores come last.
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
+const missingServers = missingNatsServer() ?? missingPostgres();
 const acme = { kind: 'tenant', id: 'acme' };
 const leased = { tenantId: 'acme', resourceId: 'leased' };
 const transferred = { tenantId: 'acme', resourceId: 'transferred' };

@@ -7,12 +7,15 @@ import { unprivilegedUser } from './unprivileged-user.js';
 /** PostgreSQL is not installed. The message says how to get it. */
 export class NoPostgres extends Error {}
 
-/**
- * Returns the first folder in `folders` that contains a working `postgres` executable. Rejects with
- * `NoPostgres` if there is none.
- */
-export async function findPostgres(folders: readonly string[] = usualFolders()): Promise<string> {
-  const found = folders.find((bin) => canRunProgram(join(bin, 'postgres'), unprivilegedUser()));
+/** Returns the first folder in `folders` that contains a working `postgres` executable. */
+export const installedPostgres = (
+  folders: readonly string[] = usualFolders(),
+): string | undefined =>
+  folders.find((bin) => canRunProgram(join(bin, 'postgres'), unprivilegedUser()));
+
+/** Like `installedPostgres`, but rejects with `NoPostgres` if there is no such folder. */
+export async function findPostgres(folders?: readonly string[]): Promise<string> {
+  const found = installedPostgres(folders);
   if (found !== undefined) return found;
   throw new NoPostgres(
     'PostgreSQL is not installed: install it (apt-get install postgresql, brew install ' +

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import { PathLayouts, pathsOf } from './line-paths.js';
@@ -35,11 +35,15 @@ async function path(command: string, data: Record<string, unknown>): Promise<rea
   const content = { namespace: 'prod', command, data };
   return pathsOf(content, await new PathLayouts(kinds).load(content))[0];
 }
-const db1 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-1' });
-const db2 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-2' });
-const acme = await path('EvictTenant', { tenantId: 'acme' });
-const other = await path('PlaceTenant', { tenantId: 'acme2' });
-const anything = await path('SomethingNew', { name: 'x' });
+
+let db1, db2, acme, other, anything;
+beforeAll(async () => {
+  db1 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-1' });
+  db2 = await path('AssignResource', { tenantId: 'acme', resourceId: 'db-2' });
+  acme = await path('EvictTenant', { tenantId: 'acme' });
+  other = await path('PlaceTenant', { tenantId: 'acme2' });
+  anything = await path('SomethingNew', { name: 'x' });
+});
 
 describe('the ordering of import lines', () => {
   it('reorders commands for different records, but never for the same record', () => {

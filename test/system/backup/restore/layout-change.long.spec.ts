@@ -191,7 +191,7 @@ function testNewLayout(name, partitions) {
   it('passes the verification of its tables and of a new backup', () => change.verify());
 }
 
-describeWith(missingNatsServer() ?? (await missingPostgres()), 'a cluster', () => {
+describeWith(missingNatsServer() ?? missingPostgres(), 'a cluster', () => {
   /** The sites are in `first` at the time `early`, and in `second` at `middle`. */
   let early, middle;
 

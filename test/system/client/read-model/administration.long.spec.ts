@@ -120,7 +120,7 @@ async function inTerminal(line: string, answer: string) {
   return { code, text };
 }
 
-const missing = missingProgram('script') ?? (await missingPostgres());
+const missing = missingProgram('script') ?? missingPostgres();
 
 describeWith(missing, 'the administration of read models', () => {
   beforeAll(async () => {

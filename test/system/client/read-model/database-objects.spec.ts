@@ -95,7 +95,7 @@ describe('a cast to the enum type of a model', () => {
   });
 });
 
-describeWith(isPglite ?? (await missingPostgres()), 'on PostgreSQL', () => {
+describeWith(isPglite ?? missingPostgres(), 'on PostgreSQL', () => {
   const citext = { columns: { id: { type: 'citext', primary: true }, domain: { type: 'citext' } } };
 
   it('the extensions that the entities need are installed, and outlast a job', async () => {

@@ -14,8 +14,7 @@ import { missingPgBouncer, PgBouncer } from '../../../fixtures/projection/pg-bou
 import { Assignment, historyModel, rowsOf, untilState, useModelRig } from './model-rig.js';
 
 const isPglite = process.env['METAD_TEST_DATABASE'] === 'pglite' ? 'PGlite has one session' : null;
-const missing =
-  isPglite ?? missingPgBouncer() ?? missingProgram('pg_dump') ?? (await missingPostgres());
+const missing = isPglite ?? missingPgBouncer() ?? missingProgram('pg_dump') ?? missingPostgres();
 const options = { timeoutMs: 1_200 };
 const never = () => new Promise(() => {});
 

@@ -61,7 +61,7 @@ describe('a read model runs', () => {
   });
 });
 
-describeWith(isPglite ?? (await missingPostgres()), 'a read model on PostgreSQL runs', () => {
+describeWith(isPglite ?? missingPostgres(), 'a read model on PostgreSQL runs', () => {
   /** Runs `work` with the URL of a new role that may only create schemas. */
   const withRole = (work: (url: string) => Promise<void>) =>
     withDatabase(openTestDatabase(), async (url) => {

@@ -38,7 +38,7 @@ function startReleased(settings = {}): ProcessUnderTest {
   return released.at(-1);
 }
 
-describeWith(missingHistory(commit) ?? (await missingPostgres()), 'parked events', () => {
+describeWith(missingHistory(commit) ?? missingPostgres(), 'parked events', () => {
   beforeAll(async () => {
     release = await buildRelease(commit);
     cluster = await TestCluster.start({ database: true });

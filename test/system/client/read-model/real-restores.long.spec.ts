@@ -107,7 +107,7 @@ const untilResumable = (handle) =>
     return state === 'waiting' && gapIfResumed;
   });
 
-describeWith(missingNatsServer() ?? (await missingPostgres()), 'on a real node', () => {
+describeWith(missingNatsServer() ?? missingPostgres(), 'on a real node', () => {
   beforeAll(async () => {
     cluster = await TestCluster.start({ broker: await startBroker(), database: true });
   });

@@ -62,7 +62,7 @@ async function assignAndExpect(count: number): Promise<void> {
   expect(row).toEqual({ count });
 }
 
-describeWith(missingHistory(commit) ?? (await missingPostgres()), 'a history model', () => {
+describeWith(missingHistory(commit) ?? missingPostgres(), 'a history model', () => {
   beforeAll(async () => void (release = await buildRelease(commit)), buildTimeoutMs);
   afterEach(async () => {
     await old?.kill();

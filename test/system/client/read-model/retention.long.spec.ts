@@ -35,7 +35,7 @@ async function previousVersions(): Promise<unknown[]> {
   return [...(await cluster.rows('n1', sql))];
 }
 
-describeWith(await missingPostgres(), 'retention with read models', () => {
+describeWith(missingPostgres(), 'retention with read models', () => {
   beforeAll(async () => void (cluster = await TestCluster.start({ database: true })));
   afterAll(() => cluster.close());
   afterEach(() => rig.client.close());

@@ -495,7 +495,7 @@ describe('the differences of tables', () => {
 const isPglite = process.env['METAD_TEST_DATABASE'] === 'pglite' ? 'PGlite has one session' : null;
 
 describeWith(
-  isPglite ?? missingPgBouncer() ?? (await missingPostgres()),
+  isPglite ?? missingPgBouncer() ?? missingPostgres(),
   'tables behind PgBouncer, of a role that may only create schemas',
   () => {
     const role = `app_${randomBytes(4).toString('hex')}`;

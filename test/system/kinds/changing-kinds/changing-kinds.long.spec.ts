@@ -36,7 +36,7 @@ const hourMs = 3_600_000;
 jest.setTimeout(patienceFor(recordCount / 5_000));
 
 const { commit } = newestRelease;
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 
 describeWith(missing, 'a kind that changes under old and new applications', () => {
   let cluster: TestCluster;

@@ -15,7 +15,7 @@ import { openTestDatabase, type TestDatabase } from '../../../fixtures/test-data
 // A leader dies between two statements of a batch, and another node continues from its checkpoints.
 // The test repeats this with a new leader each time.
 //
-//     KILLS=200 npm run test:system -- test/system/projection/schema/take-over.long.spec.ts
+//     KILLS=200 npx jest test/system/projection/schema/take-over.long.spec.ts
 
 const kills = Number(process.env['KILLS'] ?? 20);
 const random = seededRandom(testSeed);

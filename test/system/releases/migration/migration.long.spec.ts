@@ -23,8 +23,7 @@ import { Wire, type SentCommand } from './wire.js';
 // current code serve it on the same broker and schemas. The tests share that cluster and run in
 // order: those that compare the stored data come before those that write.
 
-const missing =
-  missingHistory(firstRelease.commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(firstRelease.commit) ?? missingNatsServer() ?? missingPostgres();
 
 const settings = { METAD_TABLES: 'own' };
 const leased = { tenantId: 'acme', resourceId: 'leased' };

@@ -12,7 +12,7 @@ import {
 } from '../../../fixtures/releases.js';
 import { Cluster, members } from '../cluster.js';
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
+const missingServers = missingNatsServer() ?? missingPostgres();
 
 /** A cluster that a release below the lowest served feature level has founded. */
 export class ReleasedCluster {

@@ -1,22 +1,23 @@
 // Checks that no function does work which its cost does not count. V8 counts the blocks of JavaScript that
 // run, also in the libraries. It does not see the loops of the engine's own functions, such as `indexOf`.
 import { Session } from 'node:inspector/promises';
-import { afterAll, expect, it } from '@jest/globals';
+import { afterAll, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 
-// V8 counts only in code that it compiles afterwards, so the modules are imported late.
+// V8 counts only in code that it compiles afterwards, so the modules are loaded late.
+// The inspector of the own thread acts on a message at once.
 const session = new Session();
 session.connect();
-await session.post('Profiler.enable');
-await session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
+void session.post('Profiler.enable');
+void session.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true });
 afterAll(async () => {
   await session.post('Profiler.stopPreciseCoverage');
   session.disconnect();
 });
-const { compileExpression } = await import('./expression.js');
-const { CHECK_LIMITS } = await import('./expression-limits.js');
-const { meteredFunctions } = await import('./metering.js');
-const { WorkBudget } = await import('./work-budget.js');
+const { compileExpression } = jest.requireActual('./expression.js');
+const { CHECK_LIMITS } = jest.requireActual('./expression-limits.js');
+const { meteredFunctions } = jest.requireActual('./metering.js');
+const { WorkBudget } = jest.requireActual('./work-budget.js');
 
 /** The calls of every function stay below 100. */
 const blocksPerUnitMax = 200;

@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Client } from 'pg';
-import { startBroker } from '../../tools/dev-cluster/index.js';
-import { MetadNode } from '../cluster/process/metad-node.js';
+import { startBroker } from '../../../tools/dev-cluster/index.js';
+import { MetadNode } from './metad-node.js';
 
 export interface SharedClusterAddresses {
   readonly broker: string;

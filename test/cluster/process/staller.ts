@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import type { Random } from '@metad/foundation';
+import { seededRandom, type Random } from '@metad/foundation';
 
 const gapMs = { least: 500, most: 4_000 };
 const stallMs = { least: 1_000, most: 10_000 };
@@ -9,11 +9,12 @@ const stallMs = { least: 1_000, most: 10_000 };
  * nodes, brokers and databases) for seconds at a time. Tests may take longer, but must still pass.
  */
 export class Staller {
-  stalls = 0;
+  private readonly random: Random;
   private readonly stopped = new Set<number>();
   private readonly timers = new Set<NodeJS.Timeout>();
 
-  constructor(private readonly random: Random) {
+  constructor(seed: number) {
+    this.random = seededRandom(seed);
     this.next();
   }
 
@@ -32,7 +33,6 @@ export class Staller {
   }
 
   private stall(pid: number): void {
-    this.stalls += 1;
     this.stopped.add(pid);
     send(pid, 'SIGSTOP');
     this.later(stallMs, () => {

@@ -1,12 +1,13 @@
 /**
- * With METAD_TEST_INSTALLED, suites load the product and its dependencies from the projects that
- * `test/run/installations.ts` has created in that folder. Only test code is loaded from here.
+ * Makes the suites load the product and its dependencies from the projects in the folder
+ * METAD_TEST_INSTALLED. Only test code is loaded from this checkout.
  */
 const { existsSync } = require('node:fs');
-const { join, relative } = require('node:path');
-const { packageOf, root } = require('./modules.cjs');
+const { join, relative, sep } = require('node:path');
+const { root } = require('../suites.cjs');
 
-const folder = process.env.METAD_TEST_INSTALLED;
+const packageOf = (specifier) => /^(@[^/]+\/)?[^/]*/.exec(specifier)[0];
+const projectNamed = (name) => join(process.env.METAD_TEST_INSTALLED, name);
 
 /** Tests in these folders use the server's libraries and dependencies, and all others the client's. */
 const SERVER_TESTS = /^(src|libs\/projection|test\/system\/projection)(\/|$)/;
@@ -21,7 +22,7 @@ function findInstalledFile(source, basedir) {
   // The server has a copy of the client, but users get the client's own package.
   const projects = compiled.startsWith('libs/client/') ? ['client'] : projectsFor(basedir);
   return projects
-    .map((name) => join(folder, name, 'node_modules/@metad', name, 'dist', paths[name]))
+    .map((name) => join(projectNamed(name), 'node_modules/@metad', name, 'dist', paths[name]))
     .find(existsSync);
 }
 
@@ -31,7 +32,16 @@ function findInstalledFile(source, basedir) {
  */
 const findInstallingProject = (specifier, basedir) =>
   (specifier.startsWith('@nats-io/') ? ['server'] : projectsFor(basedir))
-    .map((name) => join(folder, name))
+    .map(projectNamed)
     .find((project) => existsSync(join(project, 'node_modules', packageOf(specifier))));
 
-module.exports = { findInstalledFile, findInstallingProject, usesInstalled: folder !== undefined };
+module.exports = (specifier, options) => {
+  const { basedir, defaultResolver } = options;
+  // Other code keeps its own dependencies, and Jest finds its own files before the installation.
+  const isOurs = `${basedir}${sep}`.startsWith(root + sep) && !basedir.includes('node_modules');
+  if (!isOurs || !process.env.METAD_TEST_INSTALLED) return defaultResolver(specifier, options);
+  const project = /^[@\w]/.test(specifier) && findInstallingProject(specifier, basedir);
+  if (project) return defaultResolver(specifier, { ...options, basedir: project });
+  const file = defaultResolver(specifier, options);
+  return (file.endsWith('.ts') && findInstalledFile(file, basedir)) || file;
+};

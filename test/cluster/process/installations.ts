@@ -1,22 +1,19 @@
 /**
  * Installs the tarballs of the client and the server as users do, with the newest or the oldest
- * dependencies that their ranges allow. `test/jest/installed.cjs` makes suites load these packages.
+ * dependencies that their ranges allow. `test/jest/installed` makes suites load these packages.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import semver from 'semver';
-import { packageRoot } from '../cluster/process/metad-node.js';
-import { buildRelease, releases } from '../cluster/process/release-builds.js';
+import { packageRoot } from './metad-node.js';
+import { buildRelease, releases } from './release-builds.js';
 
 export type DependencyVersions = 'newest' | 'oldest';
 type Ranges = Readonly<Record<string, string>>;
 
 const PACKAGES = ['client', 'server'] as const;
 const commandMsMax = 900_000;
-
-/** Only from this version on can Jest `require` an ES module, as the client does with Nest 12. */
-const NODE_RANGE = '>=24.9';
 
 /** The client allows RxJS 7.0, but no version of `@nestjs/cqrs` that it allows does. */
 const OLDEST_USABLE: Ranges = { rxjs: '7.2.0' };
@@ -88,8 +85,6 @@ export async function installPackages(
   versions: DependencyVersions,
   release: string | null,
 ): Promise<string[]> {
-  if (!semver.satisfies(process.version, NODE_RANGE))
-    throw new Error(`--dependencies needs Node ${NODE_RANGE}, but this is ${process.version}`);
   const packed = join(folder, 'packed');
   const root = await rootOf(release);
   run(root, process.execPath, 'tools/packages/main.mjs', '--into', packed, ...PACKAGES);

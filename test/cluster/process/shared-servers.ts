@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { findNatsServer, findPostgres } from '../../tools/dev-cluster/index.js';
-import { freePort } from '../../tools/dev-cluster/process/free-port.js';
-import { NatsServer } from '../cluster/process/nats-server.js';
-import { PostgresServer } from '../cluster/process/postgres-server.js';
+import { findNatsServer, installedPostgres } from '../../../tools/dev-cluster/index.js';
+import { freePort } from '../../../tools/dev-cluster/process/free-port.js';
+import { NatsServer } from './nats-server.js';
+import { PostgresServer } from './postgres-server.js';
 import { SharedCluster } from './shared-cluster.js';
 
 export interface SharedServers {
@@ -25,7 +25,7 @@ export async function startServers(directory: string): Promise<SharedServers> {
     env['NATS_URL'] = broker.url;
     stops.push(() => broker.stop());
   }
-  if (!process.env['DATABASE_URL'] && (await findPostgres().catch(() => null))) {
+  if (!process.env['DATABASE_URL'] && installedPostgres() !== undefined) {
     const port = await freePort();
     const database = await PostgresServer.start({
       directory: join(directory, 'postgres'),

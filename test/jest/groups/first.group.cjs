@@ -1,0 +1,1 @@
+require('./group.cjs').loadGroup(0, require('@jest/globals'));

@@ -1,0 +1,1 @@
+require('./group.cjs').loadGroup(1, require('@jest/globals'));
