@@ -25,13 +25,15 @@ export interface RunOptions {
   /** If true, members are removed and added again throughout the run. */
   readonly changeMembers: boolean;
   readonly partitions: number;
-  /** If true, all namespaces are gathered. */
-  readonly gather: boolean;
+  /** If true, all namespaces are spread. */
+  readonly spread: boolean;
   readonly plant: Plant;
   /** If true, runs once with each planted bug and expects every run to fail. */
   readonly teeth: boolean;
-  /** The kinds of fault to inject. Those that the machine does not support are skipped. */
+  /** The kinds of fault to inject. */
   readonly faults: readonly FaultKind[];
+  /** If true, a fault that the machine does not support fails the run. Otherwise it is skipped. */
+  readonly needsEveryFault: boolean;
   /** The faults that close no connection. They are injected one at a time, after the others. */
   readonly silences: readonly Silence[];
   readonly hasOneBroker: boolean;
@@ -52,11 +54,12 @@ export const usage = `usage: npm run test:cluster -- [options]
   --minutes N          override the profile's duration
   --nodes N (5)        3 to ${NODES_MAX}
   --partitions N (8)
-  --gather             keep each namespace in one partition
+  --spread             spread each namespace over the partitions
   --replicas all|3|5   the replication factor (3); with more nodes than replicas, replicas keep moving
   --change-members     remove members and add them again during the faults; needs 4 nodes or more
   --faults a,b         inject only these kinds of fault; older-database, read-only-database
                        and reject-rows are otherwise injected only by the nightly profile
+  --every-fault        fail if this machine cannot inject a fault, instead of skipping it
   --teeth              one short run with each planted bug, which must be detected
   --plant ${PLANTS.join('|')}
                        plant a bug in the product, which the run must detect`;
@@ -74,7 +77,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
       replicas: { type: 'string', default: '3' },
       'change-members': { type: 'boolean', default: false },
       partitions: { type: 'string', default: '8' },
-      gather: { type: 'boolean', default: false },
+      'every-fault': { type: 'boolean', default: false },
+      spread: { type: 'boolean', default: false },
       faults: { type: 'string' },
       plant: { type: 'string', default: 'none' },
       teeth: { type: 'boolean', default: false },
@@ -105,7 +109,8 @@ export function readRunOptions(args: readonly string[]): RunOptions {
     replicas,
     changeMembers,
     partitions: parseInteger('--partitions', values.partitions, 1),
-    gather: values.gather,
+    spread: values.spread,
+    needsEveryFault: values['every-fault'],
     plant: values.plant as Plant,
     teeth: values.teeth,
     faults: FAULT_KINDS.filter((kind) => faults.includes(kind)),

@@ -67,7 +67,7 @@ export async function runCluster(
     environment: {
       METAD_PLANT: options.plant === 'none' ? 'previous-level' : options.plant,
       METAD_SNAPSHOT_ENTRIES: '300',
-      METAD_GATHERED_NAMESPACES: options.gather ? '*' : 'none',
+      METAD_GATHERED_NAMESPACES: options.spread ? 'none' : '*',
     },
   });
   try {
@@ -91,7 +91,7 @@ async function exercise(
   const workload = new Workload({
     seed,
     brokerUrls,
-    map: PartitionMap.fromLayout({ partitions, gathered: { '*': options.gather } }),
+    map: PartitionMap.fromLayout({ partitions, gathered: { '*': !options.spread } }),
     // Resources have the most commands, and each command must succeed at least once.
     kinds: [...ALL_KINDS, 'resource', 'resource'],
     workers,
@@ -143,11 +143,11 @@ async function exercise(
   const measure = (): Progress => ({
     counts: Object.fromEntries(workload.history.tally()),
     coverage: {
-      ...(options.gather
-        ? { 'transfers in one partition': { count: transfers.inOnePartition, min: transfersMin } }
-        : {
+      ...(options.spread
+        ? {
             'transfers across partitions': { count: transfers.acrossPartitions, min: transfersMin },
-          }),
+          }
+        : { 'transfers in one partition': { count: transfers.inOnePartition, min: transfersMin } }),
       'transfers by declared commands': { count: bank.transfers.declaredTransfers, min: 1 },
       'races for a unique value': { count: bank.logins.decidedRaces, min: racesMin },
       'races for the one primary': { count: bank.primaries.decidedRaces, min: racesMin },
@@ -201,7 +201,7 @@ async function exercise(
     await one.stop();
   }
   violations.push(...bank.client.violations, ...bank.transfers.violations);
-  if (options.gather && transfers.acrossPartitions > 0)
+  if (!options.spread && transfers.acrossPartitions > 0)
     violations.push(`${transfers.acrossPartitions} gathered transfers used several partitions`);
   if (violations.length === 0) {
     say('cutting power to all nodes and erasing one disk');
@@ -267,7 +267,9 @@ function plan(cluster: Cluster, options: RunOptions, say: (line: string) => void
     (kind) => options.faults.includes(kind) && !unsupported.has(kind),
   );
   for (const [kind, reason] of unsupported) {
-    if (options.faults.includes(kind)) say(`skipping unsupported fault ${kind}: ${reason}`);
+    if (!options.faults.includes(kind)) continue;
+    if (options.needsEveryFault) throw new Error(`the fault ${kind} cannot be injected: ${reason}`);
+    say(`skipping unsupported fault ${kind}: ${reason}`);
   }
   const durationMs = options.minutes * 60_000;
   const { nodes, faultMsMax } = options;

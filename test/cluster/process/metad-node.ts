@@ -8,10 +8,13 @@ import { Child, eventually } from './child.js';
 import { rejectUnknownOptions } from './unknown-options.js';
 
 /**
- * The layout of the nodes in tests and benchmarks, unless their settings name another. Releases before
- * 0.7 spread every namespace anyway, and only warn that they do not know the setting.
+ * The setting for a suite about partitions. Releases before 0.7 spread every namespace anyway, and only
+ * warn that they do not know the setting.
  */
 export const SPREAD = { METAD_GATHERED_NAMESPACES: 'none' };
+
+/** The layout of a node whose settings name none: the product's default, unless METAD_TEST_LAYOUT is `spread`. */
+export const LAYOUT_OF_RUN = process.env['METAD_TEST_LAYOUT'] === 'spread' ? SPREAD : {};
 
 /** Several nodes found no cluster without a secret. */
 export const NODE_SECRET = { METAD_NODE_SECRET: 'a secret of this test' };
@@ -166,7 +169,7 @@ export class MetadNode {
       METAD_MEMBERS: members.join(','),
       METAD_DATA_DIR: this.dataDirectory,
       METAD_PARTITIONS: String(partitions),
-      ...SPREAD,
+      ...LAYOUT_OF_RUN,
       ...NODE_SECRET,
       ...lenientSettingsOf(this.options.program),
       METAD_HTTP_PORT: String(httpPort),

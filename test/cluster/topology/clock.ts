@@ -1,9 +1,10 @@
 import { existsSync, writeFileSync } from 'node:fs';
 
+const architecture = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
 /**
  * Path of Debian's libfaketime. It is used to shift the wall clock, but not the monotonic clock.
  */
-const library = '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1';
+const library = `/usr/lib/${architecture}-linux-gnu/faketime/libfaketimeMT.so.1`;
 
 /** Controls the wall clock of one process, so that tests can step it while the process runs. */
 export class SteppedClock {
