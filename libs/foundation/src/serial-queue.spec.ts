@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it } from '@jest/globals';
 import { SerialQueue } from './serial-queue.js';
 
 describe('SerialQueue', () => {
