@@ -8,8 +8,6 @@ const SPEC = '\\.spec\\.ts$';
 const LIBRARY_ENTRIES = [
   '^libs/[^/]+/src/((testing|rules|queries|projections|shards-and-routes|typescript|requests|node-report|status|typeorm)/)?index\\.ts$',
   '^libs/(metactl|setup|backup|terminal|settings|diagnosis)/src/',
-  // The node and the tools share the client's transport, which its package does not export.
-  '^libs/client/src/wire/',
 ];
 
 /** The folders of `src`, from the top layer down. */
@@ -39,6 +37,7 @@ const LIBRARY_LAYERS = [
   ['kinds'],
   ['projection'],
   ['eventsourcing', 'raft'],
+  ['wire'],
   ['contract'],
   ['foundation'],
 ];
@@ -81,6 +80,13 @@ module.exports = {
       severity: 'error',
       from: { path: '^(src|tools/dev-cluster)/', pathNot: SPEC },
       to: { path: lib('metactl') },
+    },
+    {
+      name: 'the-node-never-imports-the-client',
+      comment: 'Code that the node shares with the client belongs in a library below both.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: [SPEC, '/testing/'] },
+      to: { path: lib('client') },
     },
     {
       name: 'a-running-node-uses-no-tool',

@@ -1,5 +1,4 @@
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import {
   asNodeName,
   asPartitionId,
@@ -17,6 +16,7 @@ import {
   type RaftNode,
 } from '@metad/raft';
 import { MemoryNodeLog } from '@metad/raft/testing';
+import { systemClock as clock } from '@metad/wire';
 import { connect } from '@nats-io/transport-node';
 import { MapMachine, noSnapshots } from './map-machine.js';
 import type { NodeReport, NodeCommand, Plan } from './plan.js';

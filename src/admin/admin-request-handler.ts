@@ -1,6 +1,4 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { NatsRequester } from '@metad/client/wire/nats-requester.js';
-import { readReply } from '@metad/client/wire/reply.js';
 import {
   RESERVED_IDENTITY_PREFIX_MESSAGE,
   invalidFieldError,
@@ -10,6 +8,7 @@ import {
   requireValidName,
   type NatsSubjectBuilders,
 } from '@metad/contract';
+import { NatsRequester, readReply } from '@metad/wire';
 import { NODE_NAME, NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';

@@ -1,10 +1,9 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { NatsRequester } from '@metad/client/wire/nats-requester.js';
-import { readReply } from '@metad/client/wire/reply.js';
 import { invalidFieldError, MetadError, type NatsSubjectBuilders } from '@metad/contract';
 import { asNodeName, asPartitionId, type NodeName, type PartitionId } from '@metad/foundation';
 import { NoLeaderError, type RaftNode } from '@metad/raft';
 import { placementOf } from '@metad/state-machine';
+import { NatsRequester, readReply } from '@metad/wire';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { NATS_SUBJECTS_TOKEN } from '../common/tokens.js';
 import { RAFT_NODE } from '../consensus/raft/raft-node-resources.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { SagaCommands } from '@metad/foundation';
+import { systemClock } from '@metad/wire';
 import { PositionCompacted } from '../events/event-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';

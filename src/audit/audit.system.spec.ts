@@ -7,8 +7,8 @@ import { AuditQueue } from './audit-queue.js';
 import { FileAuditStore } from './file-audit-store.js';
 import { Unstorable, type AuditStore } from './audit-store.js';
 import type { AuditEvent, StoredAuditEvent } from '@metad/diagnosis/audit/audit-event.js';
+import { systemClock } from '@metad/wire';
 import { AdminRouter } from '../admin/admin-router.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   act,
   actionsOf,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import type { NatsRequester, RequestOutcome } from '@metad/client/wire/nats-requester.js';
 import { MetadError, createNatsSubjectBuilders, type ErrorCode } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
+import type { NatsRequester, RequestOutcome } from '@metad/wire';
 import { ManualClock } from '../../libs/client/src/testing/index.js';
 import { CommandForwarder, forwardTimeoutMs } from './command-forwarder.js';
 

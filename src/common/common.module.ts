@@ -1,5 +1,5 @@
 import { Module } from '@nestjs/common';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import { systemClock } from '@metad/wire';
 import { ClusterClock } from './cluster-clock.js';
 import { FatalErrorReporter } from './fatal-error-reporter.js';
 import { LifecycleHooks } from './lifecycle-hooks.js';

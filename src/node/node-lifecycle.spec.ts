@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { describe, expect, it } from '@jest/globals';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import { systemClock } from '@metad/wire';
 import { NodeLifecycle } from './node-lifecycle.js';
 import { LifecycleHooks } from '../common/lifecycle-hooks.js';
 

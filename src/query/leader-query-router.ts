@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
-import { readReply } from '@metad/client/wire/reply.js';
 import { MetadError, type QueryReply } from '@metad/contract';
 import { asPartitionId, type PartitionId } from '@metad/foundation';
+import { readReply } from '@metad/wire';
 import { CommandForwarder } from '../command/command-forwarder.js';
 import { isNoLeaderError, LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ConsensusService } from '../consensus/consensus.service.js';

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
 import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
 import type { Configuration } from '@metad/settings/configuration.js';
+import { systemClock } from '@metad/wire';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
 import { InboxDelivery } from '../../src/watch/inbox-delivery.js';

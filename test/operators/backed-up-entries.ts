@@ -1,8 +1,8 @@
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { decodeStateMachineEntry } from '@metad/state-machine';
 import type { BackupManifest } from '@metad/backup/manifest.js';
 import { openBackedUpLog } from '@metad/backup/read/backup-cut.js';
 import { entriesUpTo, openBackupStores } from '@metad/backup/read/stores.js';
+import { systemClock } from '@metad/wire';
 
 /** Returns the decoded entries that a backup has of a user partition. */
 export async function readBackedUpEntries(

@@ -1,3 +1,4 @@
+import { systemClock } from '@metad/wire';
 import { memoryMetrics } from '../../src/limits/memory/memory-metrics.js';
 import { verificationMetrics } from '../../src/projection/jobs/verification-metrics.js';
 import { retentionMetrics } from '../../src/admin/disk-usage/retention-metrics.js';
@@ -18,7 +19,6 @@ import { waitMetrics } from '../../src/dashboard/node/wait-monitor.js';
 import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { NodeLoad } from '../../src/limits/node-load.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { MetricsRegistry } from '../../src/telemetry/metrics-registry.js';
 import { memberMetrics } from '../../src/node/member-metrics.js';
 import { placementMetrics } from '../../src/node/placement-metrics.js';

@@ -218,12 +218,12 @@ function applicationRows(): Row[] {
     ],
     [
       "A client's subscriptions for replies, with one for each namespace",
-      `${count(ofClient('wire/reply-inboxes', 'openedMax'))}, and one for each claim that waits for a lock`,
+      `${count(sourceConstant('libs/wire/src/reply-inboxes.ts', 'openedMax'))}, and one for each claim that waits for a lock`,
       `An idle one is closed. If none is idle, calls wait, and fail with ${error('OVERLOADED')} if their time ends`,
     ],
     [
       'Namespaces for which a client warns of a denied inbox',
-      count(ofClient('wire/denial-warnings', 'deniedNamespacesMax')),
+      count(ofClient('connection/denial-warnings', 'deniedNamespacesMax')),
       'Further ones cause no warning',
     ],
     [

@@ -8,6 +8,13 @@ import {
 } from '@metad/contract';
 import type { Random } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
+import {
+  ConnectionStatusTracker,
+  NatsRequester,
+  defaultInboxPrefix,
+  systemClock,
+  type WireConnection,
+} from '@metad/wire';
 import type { BackoffOptions } from './call/backoff.js';
 import { CommandOrder } from './call/command-order.js';
 import { OrderSupport } from './call/order-support.js';
@@ -24,13 +31,9 @@ import { reportWarning } from './report-warning.js';
 import { PartitionMapCache } from './routing/partition-map-cache.js';
 import { PartitionKeyHashResolver } from './routing/partition-key-hash-resolver.js';
 import { ON_MEMORY_METAD } from './test-marks.js';
-import { concealConnection } from './wire/conceal-connection.js';
-import { ConnectionStatusTracker } from './wire/connection-status-tracker.js';
-import { DenialWarnings } from './wire/denial-warnings.js';
-import { NatsRequester } from './wire/nats-requester.js';
-import { defaultInboxPrefix } from './wire/reply-inboxes.js';
-import { systemClock, type ClientClock } from './wire/system-clock.js';
-import type { WireConnection } from './wire/wire-connection.js';
+import { concealConnection } from './connection/conceal-connection.js';
+import { DenialWarnings } from './connection/denial-warnings.js';
+import type { ClientClock } from './client-clock.js';
 import { SendWindows } from './call/send-windows.js';
 
 /** The client's method that says whether it is connected to a broker. */

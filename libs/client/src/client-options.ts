@@ -8,9 +8,9 @@ import type {
 } from '@metad/contract';
 import type { Clock, Random } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
+import type { ReplyInboxOptions } from '@metad/wire';
 import type { BackoffOptions } from './call/backoff.js';
 import type { CallReport, RetryReport } from './call/call-statistics.js';
-import type { ReplyInboxOptions } from './wire/reply-inboxes.js';
 
 export interface ClientOptions<
   Kind extends KindDeclaration = KindDeclaration,

@@ -1,6 +1,7 @@
 // A misspelt option would leave out a bound, a precondition or `dryRun`, so every method rejects it.
 import { MetadError, type RecordBody } from '@metad/contract';
 import { findClosestName } from '@metad/foundation';
+import type { RequesterOptions } from '@metad/wire';
 import type {
   AdminOptions,
   ClientOptions,
@@ -14,8 +15,7 @@ import type { TransactionOptions } from './transaction/transaction-types.js';
 import type { CacheOptions } from './watch/record-cache.js';
 import type { WaitForReadersOptions } from './watch/wait-for-readers.js';
 import type { WatchOptions } from './watch/watch-types.js';
-import type { RequesterOptions } from './wire/nats-requester.js';
-import type { OpenConnectionOptions } from './wire/open-connection.js';
+import type { OpenConnectionOptions } from './connection/open-connection.js';
 
 /** Returns the names of all options of a type. The compiler rejects a list that lacks one. */
 export const optionNames = <Options>(names: Record<keyof Options, true>): ReadonlySet<string> =>

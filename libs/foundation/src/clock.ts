@@ -1,5 +1,5 @@
 /**
- * The source of time and timers. `systemClock` in `libs/client` uses real time, and the
+ * The source of time and timers. `systemClock` in `libs/wire` uses real time, and the
  * simulation uses virtual time.
  */
 export interface Clock {

@@ -1,10 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { hostname, userInfo } from 'node:os';
 import { MetadClient, MetadError, type ClientOptions } from '@metad/client';
-import { ConnectionStatusTracker } from '@metad/client/wire/connection-status-tracker.js';
-import { NatsRequester, type RequestOutcome } from '@metad/client/wire/nats-requester.js';
-import { readReply } from '@metad/client/wire/reply.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import {
+  ConnectionStatusTracker,
+  NatsRequester,
+  readReply,
+  systemClock,
+  type RequestOutcome,
+} from '@metad/wire';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import { connectBroker, type BrokerAddress } from './broker-address.js';
 import { CliTimeoutError, NoRespondersError, NotPermitted } from './errors.js';

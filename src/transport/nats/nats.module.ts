@@ -1,11 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { Module } from '@nestjs/common';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { NatsRequester } from '@metad/client/wire/nats-requester.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import type { Configuration } from '@metad/settings/configuration.js';
 import { NODE_INBOX_PREFIX } from '@metad/settings/broker/reply-subject-policy.js';
+import { NatsRequester, systemClock } from '@metad/wire';
 import type { Logger } from '../../common/logger.js';
 import {
   LOGGER,

@@ -1,8 +1,8 @@
 import { Inject, Injectable } from '@nestjs/common';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import { MetadError, type ErrorBody } from '@metad/contract';
-import { NatsRequester } from '@metad/client/wire/nats-requester.js';
 import { parseJson } from '@metad/foundation';
+import { NatsRequester } from '@metad/wire';
 import { NATS_SUBJECTS_TOKEN } from '../../common/tokens.js';
 
 /** Stands in an admin request for any node that is ready. */

@@ -4,7 +4,6 @@ import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machi
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import type { AllPartitionsEntrySource } from '../../events/event-source.js';
 import { ErasureTracker } from '../erasure-tracker.js';
@@ -19,6 +18,7 @@ import {
 import { WatchConcurrencyLimits } from '../session/watch-concurrency-limits.js';
 import type { Watcher } from '../session/watcher.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
+import { systemClock } from '@metad/wire';
 import { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { WatchSink } from '../watch-ports.js';
 import { parseWatchStart } from '../watch-request.js';

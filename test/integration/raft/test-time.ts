@@ -1,7 +1,7 @@
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import type { Clock } from '@metad/foundation';
 import { setImmediateScheduler } from '@metad/raft';
 import type { EventLoopScheduler } from '@metad/raft';
+import { systemClock } from '@metad/wire';
 
 /** The source of time for a test, either real or virtual. */
 export interface TestTime {

@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { BucketConnector } from '../../../src/bucket/bucket-connector.js';
 import type { BucketFeed } from '../../../src/bucket/bucket-feed.js';
 import {
@@ -12,6 +11,7 @@ import { BucketWriter } from '../../../src/bucket/bucket-writer.js';
 import { compareBucket } from '../../../src/bucket/compare-bucket.js';
 import { FakeSites } from '../../../src/bucket/testing/fake-sites.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
+import { systemClock } from '@metad/wire';
 import { eventually } from '../../fixtures/eventually.js';
 import type { JetStreamBrokers } from './jetstream-brokers.js';
 

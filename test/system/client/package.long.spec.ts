@@ -85,6 +85,7 @@ describe('the package @metad/client', () => {
       'dist/kinds',
       'dist/package.json',
       'dist/state-machine',
+      'dist/wire',
       'package.json',
     ]);
   });

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { asLogIndex, asLogTime, asNodeName, asPartitionId, asRaftTerm } from '@metad/foundation';
 import { FileDiskIdentity, openNodeLog, type Entry } from '@metad/raft';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { encodeCommandLogEntry } from '@metad/state-machine';
+import { systemClock } from '@metad/wire';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 
 const nowhere = 'nats://127.0.0.1:1';

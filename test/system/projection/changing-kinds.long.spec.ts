@@ -1,7 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { asPartitionId } from '@metad/foundation';
 import { PgDatabase } from '@metad/projection';
 import { Client } from 'pg';
@@ -10,6 +9,7 @@ import { AdminRouter } from '../../../src/admin/admin-router.js';
 import { PendingTableOperations } from '../../../src/admin/projections/pending-table.operations.js';
 import { arePendingTablesReady } from '../../../src/consensus/kind-changes/pending-tables.js';
 import { findViewWaits } from '@metad/diagnosis/health/table-problems.js';
+import { systemClock } from '@metad/wire';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { findPostgres } from '../../../tools/dev-cluster/index.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';

@@ -6,7 +6,7 @@ import {
   type SqlDatabase,
 } from '@metad/projection';
 import { asCumulativeLeaderTimeMs, asLogTime, asPartitionId } from '@metad/foundation';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import { systemClock } from '@metad/wire';
 import {
   AppliedLog,
   appendWorkload,

@@ -1,4 +1,4 @@
-import { systemClock as clock } from '../../../dist/libs/client/src/wire/system-clock.js';
+import { systemClock as clock } from '../../../dist/libs/wire/src/system-clock.js';
 import { seededRandom } from '../../../dist/libs/foundation/src/index.js';
 import {
   createRaftNode,

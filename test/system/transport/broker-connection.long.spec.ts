@@ -9,7 +9,7 @@ import { createServer } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { createUser } from '@nats-io/nkeys';
-import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
+import { openConnection } from '../../../libs/client/src/connection/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
 import {

@@ -18,8 +18,8 @@ import {
 } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { openBrokerConnection } from '@metad/foundation';
-import { natsOptionsOf } from '../../../libs/client/src/wire/nats-options.js';
-import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
+import { natsOptionsOf } from '../../../libs/client/src/connection/nats-options.js';
+import { openConnection } from '../../../libs/client/src/connection/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
 import { readConfiguration } from '@metad/settings/configuration.js';
 import { connectNats } from '../../../src/transport/nats/nats-connection-monitor.js';

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { MetadClient } from '@metad/client';
 import { openBrokerConnection } from '@metad/foundation';
 import { connect } from '@nats-io/transport-node';
-import { natsOptionsOf } from '../../../libs/client/src/wire/nats-options.js';
+import { natsOptionsOf } from '../../../libs/client/src/connection/nats-options.js';
 import { brokerCertificateFetcher } from '../../../src/transport/nats/broker-certificates.js';
 import { installFastPublish } from '../../../src/transport/nats/fast-publish.js';
 import { NatsConnectionMonitor } from '../../../src/transport/nats/nats-connection-monitor.js';

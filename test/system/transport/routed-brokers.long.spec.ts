@@ -8,7 +8,7 @@ import { METADATA_CLIENT } from '@metad/client/nest';
 import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { Test } from '@nestjs/testing';
 import type { NatsConnection } from '@nats-io/transport-node';
-import { openConnection } from '../../../libs/client/src/wire/open-connection.js';
+import { openConnection } from '../../../libs/client/src/connection/open-connection.js';
 import { brokerAddressFromEnv, connectBroker } from '@metad/terminal/broker-address.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';

@@ -1,4 +1,3 @@
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import type { CompiledInKinds } from '@metad/kinds/typescript';
 import { DirectoryError, LockedError, toDirectoryError } from '@metad/raft';
 import { BackupFault } from '../manifest.js';
@@ -16,6 +15,7 @@ import { parseCommandLine, UnknownFlagError } from '@metad/settings/command-line
 import { SETTINGS_FLAG, settingsFileOf } from '@metad/settings/service-settings.js';
 import { readNonEmptyEnvVariable } from '@metad/settings/configuration.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
+import { systemClock } from '@metad/wire';
 import { readTargetNode } from './target-node.js';
 
 /** Options of `metad migrate`, parsed from its arguments and environment. */

@@ -19,10 +19,10 @@ import {
   readNonEmptyEnvVariable,
   NEW_CLUSTER_PARTITIONS_MAX,
 } from '@metad/settings/configuration.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
 import type { LayoutChange } from '../restore/layout/change-layout.js';
 import { readKeyFile } from '@metad/settings/field-key-file.js';
+import { systemClock } from '@metad/wire';
 import { readTargetNode } from './target-node.js';
 
 /** Options of `metad restore`, parsed from its arguments and environment. */

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { realFileSystem, writeFileAtomically } from '@metad/raft';
+import { systemClock } from '@metad/wire';
 import { hashFile, type FileSizeAndChecksum } from '../file-hash.js';
 import {
   BACKUP_FILE_PATH,

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
+import { ConnectionStatusTracker } from '@metad/wire';
 import { MetadClient } from '../metad-client.js';
 import { ManualClock, MemoryBroker, type MemoryConnection } from '../testing/index.js';
-import { ConnectionStatusTracker } from '../wire/connection-status-tracker.js';
 
 let clock: ManualClock;
 let broker: MemoryBroker;

@@ -1,10 +1,14 @@
 import { ERROR_CODES, isForgottenCommandError, MetadError } from '@metad/contract';
 import type { NatsSubjectBuilders } from '@metad/contract';
 import type { Clock, PartitionId, Random } from '@metad/foundation';
+import {
+  readReply,
+  type ConnectionStatusTracker,
+  type ParsedReplyBody,
+  type NatsRequester,
+  type RequestOutcome,
+} from '@metad/wire';
 import type { PartitionMapCache } from '../routing/partition-map-cache.js';
-import type { ConnectionStatusTracker } from '../wire/connection-status-tracker.js';
-import { readReply, type ParsedReplyBody } from '../wire/reply.js';
-import type { NatsRequester, RequestOutcome } from '../wire/nats-requester.js';
 import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
 import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.js';
 import {

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { checkArgument, integer, optional } from './check-options.js';
-import type { ClientClock } from '../wire/system-clock.js';
+import type { ClientClock } from '../client-clock.js';
 import { abortError } from './errors.js';
 import { timerMsMax } from './lease.js';
 

@@ -3,11 +3,11 @@ import { DiscoveryService, ModuleRef } from '@nestjs/core';
 import { EventBus } from '@nestjs/cqrs';
 import { ALL_NAMESPACES } from '@metad/contract';
 import { SagaCommands } from '@metad/foundation';
+import { systemClock } from '@metad/wire';
 import { extendOptions } from '../copy.js';
 import type { MetadClient } from '../metad-client.js';
 import { testIsolations } from '../test-marks.js';
 import { ENTRY_POSITIONS } from '../watch/watch.js';
-import { systemClock } from '../wire/system-clock.js';
 import { isSameStore } from './checkpoint-store.js';
 import {
   discoverEventConsumers,

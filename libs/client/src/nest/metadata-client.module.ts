@@ -7,12 +7,12 @@ import {
   type OnApplicationShutdown,
 } from '@nestjs/common';
 import type { AnyKindDeclaration } from '@metad/kinds';
+import type { WireConnection } from '@metad/wire';
 import type { ClientOptions } from '../client-options.js';
 import { extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
-import type { OpenConnectionOptions } from '../wire/open-connection.js';
-import type { WireConnection } from '../wire/wire-connection.js';
+import type { OpenConnectionOptions } from '../connection/open-connection.js';
 import { METADATA_CLIENT } from './client-token.js';
 
 /**

@@ -1,8 +1,8 @@
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
+import { systemClock } from '@metad/wire';
 import { Outage } from '../watch/outage.js';
 import { OutageMonitor } from '../watch/outage-monitor.js';
 import { WATCH_REQUEST } from '../watch/watch-wire.js';
-import { systemClock } from '../wire/system-clock.js';
 import type { RunnerDependencies } from './model-runner.js';
 
 type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'backoff' | 'signal'>;

@@ -5,8 +5,7 @@ import {
   type NatsSubjectBuilders,
 } from '@metad/contract';
 import type { Clock, PartitionId } from '@metad/foundation';
-import { readReply } from '../wire/reply.js';
-import type { NatsRequester } from '../wire/nats-requester.js';
+import { readReply, type NatsRequester } from '@metad/wire';
 
 const fetchTimeoutMs = 2_000;
 const retryWaitMs = 1_000;

@@ -6,7 +6,7 @@ import type {
   NatsConnectionStatusEvent,
   NatsSubscribeOptions,
   NatsSubscription,
-} from '../wire/wire-connection.js';
+} from '@metad/wire';
 
 interface Subscriber {
   readonly pattern: readonly string[];

@@ -1,6 +1,6 @@
 import { NAME_PATTERN } from '@metad/contract';
+import type { RequestOutcome } from '@metad/wire';
 import type { ClientCore } from '../client-core.js';
-import type { RequestOutcome } from '../wire/nats-requester.js';
 import type { RecordFilter } from './watch-types.js';
 
 /**

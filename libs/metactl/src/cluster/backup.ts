@@ -9,7 +9,6 @@ import { backUpContinuously } from '@metad/backup/create/continuous-backup.js';
 import { resolveStagingDirectory } from '@metad/backup/s3/s3-backup-location.js';
 import { TrackedBackup, type BackupStatus } from '@metad/backup/tracked-backup.js';
 import { durationSchema } from '@metad/settings/configuration.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   CheckFailedError,
   CliTimeoutError,
@@ -26,6 +25,7 @@ import {
 import { booleanFlag, type FlagDefinition } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
+import { systemClock } from '@metad/wire';
 import type { OutputTableRow } from '../output/table.js';
 import { MetactlSession } from '../session/metactl-session.js';
 import { resolveBackupLocation } from './backup-location.js';

@@ -2,7 +2,6 @@
 // restore. This reuses tested code and leaves the survivors' disks untouched, but needs space for a
 // copy. If a majority of the old disks is restarted, it can answer for up to 2 s before it learns
 // of the new incarnation.
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { MetadError } from '@metad/contract';
 import { BackupFault } from '@metad/backup/manifest.js';
 import {
@@ -31,6 +30,7 @@ import { resolveStagingDirectory } from '@metad/backup/s3/s3-backup-location.js'
 import { readJsonFile } from '@metad/settings/files/json-file.js';
 import { FILE_BYTES_MAX } from '@metad/settings/files/text-file.js';
 import { UsageError } from '@metad/terminal/errors.js';
+import { systemClock } from '@metad/wire';
 import { subcommandWithRequestTimeout, subcommandWithClusterConnection } from '../action.js';
 import { stringFlag, booleanFlag } from '../flags.js';
 import { fieldColumn, fieldColumns } from '../output/table.js';

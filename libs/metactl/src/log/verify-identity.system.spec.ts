@@ -12,7 +12,7 @@ import {
   type NodeWriteAheadLog,
 } from '@metad/raft';
 import { encodeJsonLogEntry, SystemStateMachine, type SystemCommand } from '@metad/state-machine';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import { systemClock } from '@metad/wire';
 import { verifyDataDirectoryIdentity } from './verify-identity.js';
 
 // Tests the comparison of a data directory's identity with the one registered in its copy of

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MetadClient } from '@metad/client';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   ALL_NAMESPACES,
   MetadError,
@@ -13,6 +12,7 @@ import { secretFieldNames, type KindDeclaration } from '@metad/kinds';
 import { RESEALING_REASON } from '@metad/kinds/rules';
 import { CliTimeoutError, isTransientError } from '@metad/terminal/errors.js';
 import { currentUserAtHost } from '@metad/terminal/service-requester.js';
+import { systemClock } from '@metad/wire';
 import { firstReply } from '../session/first-reply.js';
 import { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import type { MetactlSession } from '../session/metactl-session.js';

@@ -1,5 +1,4 @@
 import { MetadError, type ClientOptions, type MetadClient } from '@metad/client';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import {
   ALL_NAMESPACES,
   NAME_PATTERN,
@@ -16,6 +15,7 @@ import {
   UsageError,
 } from '@metad/terminal/errors.js';
 import { ServiceRequester } from '@metad/terminal/service-requester.js';
+import { systemClock } from '@metad/wire';
 import { Printer, type OutputFormat } from '../output/printer.js';
 import type { OutputTableRow } from '../output/table.js';
 import { resolveConnectionSettings } from './context.js';

@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { BUILT_IN_COMPILED_KINDS, compileKinds } from '@metad/kinds/typescript';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
 import { migrate } from '@metad/backup/migrate/migrate.js';
@@ -11,6 +10,7 @@ import {
   type FirstReleaseSource,
   type SourceEntry,
 } from '@metad/backup/migrate/source/index.js';
+import { systemClock as clock } from '@metad/wire';
 import { stateOf } from '../../../compatibility/first-release-directory.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import {

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { PartitionMap } from '@metad/contract';
 import { BUILT_IN_COMPILED_KINDS as program } from '@metad/kinds/typescript';
 import { migrate } from '@metad/backup/migrate/migrate.js';
 import type { FirstReleaseSource } from '@metad/backup/migrate/source/index.js';
 import type { PartitionHistory } from '@metad/backup/migrate/source/partition-history.js';
 import { replayPartition } from '@metad/backup/migrate/source/replay-partition.js';
+import { systemClock as clock } from '@metad/wire';
 import { randomLog } from '../../../fixtures/first-release-log.js';
 import { testSeed } from '../../../fixtures/share.js';
 

@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { systemClock as clock } from '@metad/client/wire/system-clock.js';
 import { seededRandom } from '@metad/foundation';
 import { applyEntry } from '@metad/backup/migrate/source/state/apply-entry.js';
 import {
@@ -23,6 +22,7 @@ import { readStamps } from '@metad/backup/migrate/source/storage/directory-stamp
 import { LogFolder } from '@metad/backup/migrate/source/storage/log-folder.js';
 import { LogRecovery } from '@metad/backup/migrate/source/storage/log-recovery.js';
 import { readSnapshotFile } from '@metad/backup/migrate/source/storage/snapshot-file.js';
+import { systemClock as clock } from '@metad/wire';
 import { encodeEntry, randomLog } from '../../../fixtures/first-release-log.js';
 import { describeWith } from '../../../fixtures/needs.js';
 import {

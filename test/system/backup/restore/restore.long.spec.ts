@@ -6,7 +6,7 @@ import { asLogTime, seededRandom } from '@metad/foundation';
 import { restoreDataDirectoryFromBackup } from '@metad/backup/restore/restore.js';
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
-import { systemClock as clock } from '@metad/client/wire/system-clock.js';
+import { systemClock as clock } from '@metad/wire';
 import { eventually } from '../../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';

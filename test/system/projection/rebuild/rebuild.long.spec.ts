@@ -21,7 +21,7 @@ import {
   type RebuildOptions,
   verifyProjectionVersion,
 } from '@metad/projection';
-import { systemClock } from '@metad/client/wire/system-clock.js';
+import { systemClock } from '@metad/wire';
 import { Client } from 'pg';
 import { loadProjectionCursors } from '../../../../libs/projection/src/checkpoint/checkpoint-store.js';
 import { LocalEntrySource } from '../../../../src/events/local-entry-source.js';

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { formatGatheredNamespaces, type Layout, type MemberStatus } from '@metad/contract';
 import type { NodeReport } from '@metad/contract/node-report';
 import { CLIENT_CLOCK_AHEAD_MS_MAX } from '@metad/state-machine';
 import { AdminApiBackupSource } from '@metad/backup/create/admin-api-backup-source.js';
 import { makeBackup } from '@metad/backup/create/make-backup.js';
 import { ProgressBar } from '@metad/terminal/progress-bar.js';
+import { systemClock } from '@metad/wire';
 import type { ClusterAdmin } from '../cluster-admin.js';
 import { displayPath } from '../terminal.js';
 import type { LayoutFolders } from './layout-folders.js';

@@ -1,5 +1,6 @@
 import type { Clock } from '@metad/foundation';
-import { systemClock, type ClientClock } from '../../wire/system-clock.js';
+import { systemClock } from '@metad/wire';
+import type { ClientClock } from '../../client-clock.js';
 
 interface Timer {
   /** The monotonic time at which the timer is due. */

@@ -1,4 +1,4 @@
-import type { NatsSubscription, WireConnection } from '../../wire/wire-connection.js';
+import type { NatsSubscription, WireConnection } from '@metad/wire';
 
 /** Number of messages after which a watch waits for its consumer's acknowledgement. */
 const windowMessages = 1_024;

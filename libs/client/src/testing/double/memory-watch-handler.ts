@@ -30,7 +30,7 @@ import {
   requireKindForDefaults,
   type WatchFilter,
 } from '@metad/kinds/queries';
-import type { WireConnection } from '../../wire/wire-connection.js';
+import type { WireConnection } from '@metad/wire';
 import { MemoryInbox } from './memory-inbox.js';
 import {
   answerCountRequest,

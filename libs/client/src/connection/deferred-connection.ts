@@ -5,7 +5,7 @@ import type {
   NatsConnectionStatusEvent,
   NatsSubscribeOptions,
   NatsSubscription,
-} from './wire-connection.js';
+} from '@metad/wire';
 
 interface DeferredSubscription {
   readonly subject: string;

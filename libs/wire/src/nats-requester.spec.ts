@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '../testing/index.js';
+import { ManualClock } from '@metad/client/testing';
 import { NatsRequester } from './nats-requester.js';
 import type { WireConnection, WireMessage } from './wire-connection.js';
 

@@ -1,9 +1,9 @@
 import { connect, errors, type NatsConnection } from '@nats-io/transport-node';
 import type { CommandWarning } from '@metad/contract';
 import { openBrokerConnection } from '@metad/foundation';
+import type { WireConnection } from '@metad/wire';
 import { DeferredConnection } from './deferred-connection.js';
 import { natsOptionsOf } from './nats-options.js';
-import type { WireConnection } from './wire-connection.js';
 
 // Only an index signature of `any` accepts interface types, such as `NodeConnectionOptions`.
 // eslint-disable-next-line @typescript-eslint/no-explicit-any

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '../testing/index.js';
+import { ManualClock } from '@metad/client/testing';
 import { ConnectionStatusTracker } from './connection-status-tracker.js';
 
 describe('runWhenConnected', () => {

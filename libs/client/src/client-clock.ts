@@ -18,13 +18,3 @@ export interface ClientClock extends Clock {
    */
   readonly forCacheAge?: Clock;
 }
-
-/** The real clock, based on `Date.now`, `performance.now` and `setTimeout`. */
-export const systemClock: Clock = {
-  now: () => Date.now(),
-  monotonic: () => performance.now(),
-  after: (delayMs, callback) => {
-    const timer = setTimeout(callback, delayMs);
-    return () => clearTimeout(timer);
-  },
-};

@@ -1,4 +1,4 @@
-import type { WireConnection } from './wire-connection.js';
+import type { WireConnection } from '@metad/wire';
 
 /**
  * Returns a connection that refers to the given one only through closures. A NATS connection and each of its
