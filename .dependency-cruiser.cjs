@@ -133,6 +133,14 @@ module.exports = {
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
     },
     {
+      name: 'no-cycles-of-types-in-the-client',
+      comment:
+        'A part of the client takes the roles that it uses (client-roles.ts), not its owner.',
+      severity: 'error',
+      from: { path: lib('client') },
+      to: { circular: true },
+    },
+    {
       name: 'foundation-imports-nothing',
       comment: 'The foundation library must not import anything outside itself.',
       severity: 'error',

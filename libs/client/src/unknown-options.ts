@@ -10,12 +10,12 @@ import type {
   UpdateOptions,
   WaitForJobOptions,
 } from './client-options.js';
+import type { OpenConnectionOptions } from './connection/connection-options.js';
 import { isPlainObject } from './copy.js';
 import type { TransactionOptions } from './transaction/transaction-types.js';
 import type { CacheOptions } from './watch/record-cache.js';
 import type { WaitForReadersOptions } from './watch/wait-for-readers.js';
 import type { WatchOptions } from './watch/watch-types.js';
-import type { OpenConnectionOptions } from './connection/open-connection.js';
 
 /** Returns the names of all options of a type. The compiler rejects a list that lacks one. */
 export const optionNames = <Options>(names: Record<keyof Options, true>): ReadonlySet<string> =>

@@ -1,11 +1,16 @@
-import { MetadError, type AdminReply, type JobReply } from '@metad/contract';
+import { MetadError, type AdminReply, type JobReply, type AdminOperations } from '@metad/contract';
 import type { Clock } from '@metad/foundation';
-import type { WaitForJobOptions } from '../client-options.js';
+import type { WaitForJobOptions, AdminOptions } from '../client-options.js';
 import { isTransient } from '../coordination/errors.js';
-import type { MetadClient } from '../metad-client.js';
 import { rejectOnAbort, waitOrAbort } from './abort.js';
 
-type Client = Pick<MetadClient, 'admin'>;
+interface Client {
+  admin<Name extends 'job.show' | 'member.list'>(
+    operation: Name,
+    request: AdminOperations[Name]['request'],
+    options?: AdminOptions,
+  ): Promise<AdminOperations[Name]['reply']>;
+}
 
 const pollMs = 200;
 /** How long a job may be unreachable. A node resumes its jobs after a restart. */

@@ -11,7 +11,7 @@ import {
   splitBrokerUrls,
   type BrokerOptions,
 } from '@metad/foundation';
-import type { OpenConnectionOptions } from './open-connection.js';
+import type { OpenConnectionOptions } from './connection-options.js';
 
 /** Translates the client's options into those of the NATS client. */
 export function natsOptionsOf(

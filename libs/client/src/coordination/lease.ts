@@ -1,5 +1,5 @@
 import type { Clock } from '@metad/foundation';
-import { bindStep } from '../kinds/kind-steps.js';
+import { bindStep } from '../kinds/step-namespaces.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import { abortError } from './errors.js';
 

@@ -7,8 +7,8 @@ import {
   type ResolvedRoute,
   type ResolvedShard,
 } from '@metad/kinds/shards-and-routes';
+import type { CacheOpener } from '../client-roles.js';
 import { copyData, extendOptions } from '../copy.js';
-import type { MetadClient } from '../metad-client.js';
 import type {
   CacheOptions,
   CacheStatus,
@@ -69,7 +69,7 @@ const isOneNamespace: Check = (value) =>
   value === ALL_NAMESPACES ? `must not be ${ALL_NAMESPACES}` : null;
 
 export function createShardRouter(
-  client: MetadClient,
+  client: CacheOpener,
   map: string,
   options: RouterOptions,
 ): ShardRouter {
@@ -83,7 +83,7 @@ export function createShardRouter(
 }
 
 export function createRouteResolver(
-  client: MetadClient,
+  client: CacheOpener,
   table: string,
   options: RouterOptions,
 ): RouteResolver {
@@ -99,7 +99,7 @@ export function createRouteResolver(
 /** Checks the options of a router, and returns the options for a cache of one record. */
 function cacheOptionsFor(
   method: string,
-  { namespace }: MetadClient,
+  { namespace }: CacheOpener,
   recordId: string,
   options: RouterOptions,
 ): RouterOptions & { readonly filter: { readonly id: string } } {

@@ -1,7 +1,4 @@
 import type { ChangeOrigin, CommandPrecondition } from '@metad/contract';
-import type { KindRecords } from './catalog.js';
-
-export type KindName = keyof KindRecords;
 
 /**
  * One step of a batch or transaction. The step `{ command: 'check', data: { kind, id }, expect }`
@@ -24,14 +21,14 @@ export interface CommandsForAllRecordKinds {
 type Plain = Readonly<Record<string, unknown>>;
 
 /** Selects records of one kind. `id` is an id prefix, and `where` holds the kind's list filters. */
-interface Selection {
+interface Selection<KindName> {
   readonly kind: KindName;
   readonly id?: string;
   readonly where?: Plain;
   readonly awaits?: 'reconciliation' | 'cleanup';
 }
 
-export interface QueriesForAllRecordKinds {
+export interface QueriesForAllRecordKinds<KindName> {
   GetHistory: {
     params: {
       readonly kind: KindName;
@@ -46,22 +43,22 @@ export interface QueriesForAllRecordKinds {
     params: { readonly kind: KindName; readonly id: string; readonly at: string };
     item: Plain;
   };
-  ChangedSince: RecentChanges;
-  BatchesSince: RecentChanges;
+  ChangedSince: RecentChanges<KindName>;
+  BatchesSince: RecentChanges<KindName>;
   GetCommandOutcome: {
     /** Omit `key` for a transaction. All partitions are then searched. */
     params: { readonly commandId: string; readonly key?: string };
     item: Plain;
   };
   Browse: {
-    params: Selection & { readonly order?: string; readonly longestFirst?: boolean };
+    params: Selection<KindName> & { readonly order?: string; readonly longestFirst?: boolean };
     items: Plain;
   };
-  Facets: { params: Selection; items: Plain };
-  CountBy: { params: Selection & { readonly field: string }; items: Plain };
+  Facets: { params: Selection<KindName>; items: Plain };
+  CountBy: { params: Selection<KindName> & { readonly field: string }; items: Plain };
 }
 
-interface RecentChanges {
+interface RecentChanges<KindName> {
   params: {
     readonly since: string;
     readonly kind?: KindName;

@@ -2,8 +2,8 @@ import { isObject } from '@metad/foundation';
 import type { AnyKindDeclaration } from '@metad/kinds';
 import { hasSteps } from '../call/call.js';
 import { kindNamesOf, type KindNames } from './kind-names.js';
-import { isBoundStep } from './kind-steps.js';
 import { knownFieldsOf } from './known-fields.js';
+import { isBoundStep } from './step-namespaces.js';
 
 /** Supplies `knownFields` from generated declarations to the puts that no handle has built. */
 export class GeneratedPuts {

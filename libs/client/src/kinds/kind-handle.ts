@@ -2,12 +2,12 @@ import { DEFAULT_API_LIMITS, type ReaderWaitReply } from '@metad/contract';
 import { queryNames, type AnyKindDeclaration } from '@metad/kinds';
 import { REVEALED_KIND, toRevealError } from '../call/call.js';
 import type { CommandOptions, QueryOptions, UpdateOptions } from '../client-options.js';
+import type { CacheOpener, CommandSender, QuerySender, WatchOpener } from '../client-roles.js';
 import { extendOptions } from '../copy.js';
-import type { MetadClient } from '../metad-client.js';
 import { CACHED_DECLARATION, type RecordCache } from '../watch/record-cache.js';
 import type { WaitForReadersOptions } from '../watch/wait-for-readers.js';
 import type { ErasureMessage, RecordFilter, WatchOptions } from '../watch/watch-types.js';
-import type { BatchEntry, KindName } from './any-kind.js';
+import type { BatchEntry } from './any-kind.js';
 import type {
   DeleteOptions,
   KindCacheOptions,
@@ -28,14 +28,21 @@ import type {
   KindWatch,
   KindWatchFilter,
 } from './handle-types.js';
+import type { KindName } from './kind-name.js';
 import { kindNamesOf, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
 import { KindSteps } from './kind-steps.js';
 
 type Data = Readonly<Record<string, unknown>>;
 type LookupOptions = Omit<QueryOptions, 'limit' | 'cursor'>;
 type ListOptions = Omit<QueryOptions, 'cursor'>;
+
+interface HandleClient extends CommandSender, QuerySender, WatchOpener, CacheOpener {
+  in(namespace: string): HandleClient;
+  waitForReaders(kind: string, options?: WaitForReadersOptions): Promise<ReaderWaitReply>;
+}
+
 type UpdateRecord = (
-  client: MetadClient,
+  client: HandleClient,
   update: RecordUpdate,
   options: UpdateOptions,
 ) => Promise<unknown>;
@@ -50,7 +57,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
   private readonly queries: { readonly get: string; readonly list: string };
 
   constructor(
-    private readonly client: MetadClient,
+    private readonly client: HandleClient,
     readonly declaration: K,
     private readonly updateRecord: UpdateRecord,
   ) {
@@ -61,7 +68,7 @@ export class KindHandle<K extends AnyKindDeclaration> {
 
   /** Returns the handle of the same kind in another namespace. */
   in(namespace: string): KindHandle<K> {
-    return this.client.in(namespace).kind(this.declaration);
+    return new KindHandle(this.client.in(namespace), this.declaration, this.updateRecord);
   }
 
   /** Returns a record. Throws NOT_FOUND if it does not exist. */

@@ -1,4 +1,3 @@
-import { invalidFieldError } from '@metad/contract';
 import { recordKeyOf, type AnyKindDeclaration } from '@metad/kinds';
 import { rejectUndefined } from '../call/request-serializer.js';
 import { extendOptions } from '../copy.js';
@@ -21,28 +20,7 @@ import type {
 } from './handle-types.js';
 import { findCommand, toKeyFields, type KindNames, type RecordUpdate } from './kind-names.js';
 import { preparePut } from './known-fields.js';
-
-/** The namespace for which each step was built. The protocol's steps have no namespace. */
-const stepOrigins = new WeakMap<object, { readonly namespace: string; readonly origin: string }>();
-
-/** Restricts a step to a namespace. `origin` begins the error's reason, as in `checks a lock`. */
-export function bindStep<Step extends object>(step: Step, namespace: string, origin: string): Step {
-  stepOrigins.set(step, { namespace, origin });
-  return step;
-}
-
-export const isBoundStep = (step: object): boolean => stepOrigins.has(step);
-
-/** Throws INVALID_ARGUMENT for a step that would act on another namespace than it was built for. */
-export function checkStepNamespaces(steps: unknown, namespace: string): void {
-  if (!Array.isArray(steps)) return;
-  for (const [at, step] of (steps as object[]).entries()) {
-    const intended = stepOrigins.get(step);
-    if (intended === undefined || intended.namespace === namespace) continue;
-    const reason = `${intended.origin} of the namespace ${intended.namespace}, but would run in ${namespace}`;
-    throw invalidFieldError(`steps.${at}`, reason);
-  }
-}
+import { bindStep } from './step-namespaces.js';
 
 /**
  * Builds steps for `MetadClient.transaction` and `batch`, and sends nothing. Each step has the

@@ -9,10 +9,10 @@ import {
 import type { AnyKindDeclaration } from '@metad/kinds';
 import type { WireConnection } from '@metad/wire';
 import type { ClientOptions } from '../client-options.js';
+import type { OpenConnectionOptions } from '../connection/connection-options.js';
 import { extendOptions } from '../copy.js';
 import { MetadClient } from '../metad-client.js';
 import { optionNames, rejectUnknownOptions } from '../unknown-options.js';
-import type { OpenConnectionOptions } from '../connection/open-connection.js';
 import { METADATA_CLIENT } from './client-token.js';
 
 /**

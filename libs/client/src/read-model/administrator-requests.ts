@@ -9,11 +9,12 @@ import { hasReached } from '../cqrs/checkpoint.js';
 import { dropVersion } from './drop-version.js';
 import { countDifferences } from './job-outcomes.js';
 import { findWaiting, isWhollyErased } from './job-rules.js';
-import { refusal, type ModelRequests } from './model-requests.js';
+import type { ModelRequests } from './model-requests.js';
 import type { ModelRunner } from './model-runner.js';
 import { positionOf, type JobOutcome, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { describeOutsideWrites } from './outside-writes.js';
+import { refusal } from './refusal.js';
 
 /** A status waits for this long until the tables have reached the end of the log. */
 const catchUpMsMax = 400;

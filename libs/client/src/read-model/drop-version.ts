@@ -2,10 +2,10 @@ import type { EntityManager } from 'typeorm';
 import type { ReadModelIdentity } from '@metad/contract';
 import { LOCK_NOT_AVAILABLE } from '../typeorm/lock-watch.js';
 import { buildSchemaOf } from './model-definition.js';
-import { refusal } from './model-requests.js';
 import { homeOf, registeredIdOf } from './model-state.js';
 import { lockSchema, stateTableIn, type ModelStore } from './model-store.js';
 import { dropParkedSchema } from './parking/parked-events.js';
+import { refusal } from './refusal.js';
 import { quoteName } from './tables/index.js';
 
 /** A waiting `DROP` would block the readers behind it, and the administrator waits for 5 s. */

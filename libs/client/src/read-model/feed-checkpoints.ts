@@ -4,12 +4,10 @@ import type { CheckpointStore } from '../cqrs/checkpoint-store.js';
 import { hasReached } from '../cqrs/checkpoint.js';
 import { CheckpointMoved } from '../cqrs/event-subscription.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
-import { positionOf, type FeedRow } from './model-state.js';
+import { positionOf, type FeedRow, type FeedName } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { withCheckpoint } from './received.js';
 import type { TableBuffer } from './tables/index.js';
-
-export type FeedName = 'live' | 'build';
 
 export interface FeedTransaction {
   readonly manager: EntityManager;

@@ -13,7 +13,6 @@ import type { DefaultsReply, LineageReply } from '@metad/contract';
 import { hasReached } from '../cqrs/checkpoint.js';
 import { findConflictStep } from './conflict-retries.js';
 import { planContinuation, type Continuation } from './continuation.js';
-import type { FeedName } from './feed-checkpoints.js';
 import {
   describeTrim,
   describeWaiting,
@@ -24,7 +23,13 @@ import {
   haveDefaultsChanged,
   needsLineage,
 } from './job-rules.js';
-import { positionOf, type Job, type JobCause, type ModelState } from './model-state.js';
+import {
+  positionOf,
+  type Job,
+  type JobCause,
+  type ModelState,
+  type FeedName,
+} from './model-state.js';
 import { furthestOf, incarnationOf, isSameIncarnation } from './positions.js';
 import type { ReadModelReport } from './read-model-handle.js';
 import type { TableDifferences } from './tables/index.js';

@@ -12,9 +12,8 @@ import { createHash } from 'node:crypto';
 import type { EntityManager } from 'typeorm';
 import type { ErasedNamespace } from '@metad/contract';
 import type { BatchMessage } from '../cqrs/batch-handler.js';
-import type { FeedName } from './feed-checkpoints.js';
 import { namespaceOf } from './model-caller.js';
-import type { ModelIdentity } from './model-state.js';
+import type { ModelIdentity, FeedName } from './model-state.js';
 import { indexOf, partitionOf } from './positions.js';
 import { quoteName, type TableSet } from './tables/index.js';
 

@@ -13,8 +13,7 @@ import type { EventConstructor } from '../cqrs/event-arguments.js';
 import { selectorsOf, type EventSelector } from '../cqrs/event-classes.js';
 import { eventClassesOf, hasSkipReplays, READ_MODEL_METADATA } from '../cqrs/event-listeners.js';
 import type { GeneratedDeclaration } from '../watch/watch-types.js';
-import type { FeedName } from './feed-checkpoints.js';
-import type { ModelIdentity } from './model-state.js';
+import type { ModelIdentity, FeedName } from './model-state.js';
 import type { ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
 import type { EntityType } from './tables/index.js';
 

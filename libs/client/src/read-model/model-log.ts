@@ -1,5 +1,5 @@
+import type { WatchOpener } from '../client-roles.js';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
-import type { MetadClient } from '../metad-client.js';
 import { ENTRY_POSITIONS, OMITTED_PARTITIONS } from '../watch/watch.js';
 import type { ModelDefinition } from './model-definition.js';
 import { furthestOf } from './positions.js';
@@ -26,7 +26,7 @@ export class ModelLog {
   private isProgressWanted = false;
 
   constructor(
-    private readonly client: Pick<MetadClient, 'watch'>,
+    private readonly client: Pick<WatchOpener, 'watch'>,
     private readonly model: Pick<ModelDefinition, 'kinds'>,
     /** Returns the partitions that a new watch omits. */
     private readonly findOmitted: () => readonly number[] = () => [],

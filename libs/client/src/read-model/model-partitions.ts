@@ -1,11 +1,20 @@
+import type { LoggerService } from '@nestjs/common';
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
 import { systemClock } from '@metad/wire';
+import type { BackoffOptions } from '../call/backoff.js';
+import type { WatchRequestSender } from '../client-roles.js';
 import { Outage } from '../watch/outage.js';
 import { OutageMonitor } from '../watch/outage-monitor.js';
 import { WATCH_REQUEST } from '../watch/watch-wire.js';
-import type { RunnerDependencies } from './model-runner.js';
+import type { ModelDefinition } from './model-definition.js';
 
-type Dependencies = Pick<RunnerDependencies, 'model' | 'client' | 'logger' | 'backoff' | 'signal'>;
+interface Dependencies {
+  readonly model: ModelDefinition;
+  readonly client: WatchRequestSender;
+  readonly logger: Pick<LoggerService, 'warn' | 'error'>;
+  readonly backoff: BackoffOptions;
+  readonly signal: AbortSignal;
+}
 
 const probeIntervalMsMax = 3_000;
 const probesPerBackoff = 3;

@@ -8,7 +8,7 @@ import {
 } from '@metad/contract';
 import { OMITTED_PARTITIONS, REGISTERED_MODEL, type Watch } from '../watch/watch.js';
 import type { AdministratorRequests } from './administrator-requests.js';
-import type { RunnerDependencies } from './model-runner.js';
+import type { RunnerDependencies } from './model-dependencies.js';
 
 type Dependencies = Pick<
   RunnerDependencies,

@@ -18,6 +18,7 @@ import { positionOf, type Job, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';
 import { failuresOf } from './parking/parked-namespaces.js';
 import type { ReadModelReport } from './read-model-handle.js';
+import { refusal } from './refusal.js';
 
 /** A model remembers this many skipped entries. */
 const skipsMax = 1_000;
@@ -26,9 +27,6 @@ const MISSED_ERASURES =
   'its gap has erasures, so its tables may keep erased rows. Repeat the erasures of that period with ' +
   'metactl erase, and resume again. If they do not concern this model, pass --accept-missed-erasures ' +
   'to metactl, or acceptMissedErasures to resume';
-
-export const refusal = (message: string): MetadError =>
-  new MetadError('RULE_VIOLATED', message, { rule: 'read-model-state' });
 
 /** Stores an operator's requests in a read model's state, where any instance acts on them. */
 export class ModelRequests {

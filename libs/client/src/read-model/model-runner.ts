@@ -1,13 +1,14 @@
 import { setTimeout as after } from 'node:timers/promises';
 import { MetadError, parseLogPosition } from '@metad/contract';
 import { countEntriesBetween, hasReached } from '../cqrs/checkpoint.js';
-import { ClusterInquiries, type ModelClient } from './cluster-inquiries.js';
+import { ClusterInquiries } from './cluster-inquiries.js';
 import { isBehindPeer } from '../typeorm/lock-watch.js';
 import { clearReportsIfErased, mustClearReports } from './erased-reports.js';
 import { JobDriver } from './job-driver.js';
 import { measureProgress } from './job-progress.js';
 import { describeWaiting, findJobCause, findObstacle, findWaiting } from './job-rules.js';
 import { ModelCaller } from './model-caller.js';
+import type { RunnerDependencies } from './model-dependencies.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type FeedRow, type ModelState } from './model-state.js';
 import { describeUniqueConstraints } from './model-warnings.js';
@@ -19,13 +20,7 @@ import type { ReadModelError, ReadModelStatus } from './read-model-handle.js';
 import { RowOrigin } from './row-origin.js';
 import type { SchemaLease } from './schema-lease.js';
 import { deleteOutdatedNotes, findSlowCall } from './slow-call-notes.js';
-import { TableFeed, type FeedDependencies } from './table-feed.js';
-
-export interface RunnerDependencies extends Omit<FeedDependencies, 'onChanged'> {
-  readonly client: ModelClient;
-  /** Stops the runner. */
-  readonly signal: AbortSignal;
-}
+import { TableFeed } from './table-feed.js';
 
 type Condition = Pick<ReadModelStatus, 'state' | 'lastError' | 'waitingReason'>;
 

@@ -9,6 +9,8 @@ import type { ReadModelError, ReadModelReport } from './read-model-handle.js';
 import type { ReadModelOptions } from './read-model.decorator.js';
 import type { TablesDescription } from './tables/index.js';
 
+export type FeedName = 'live' | 'build';
+
 export const STATE_FORMAT = 1;
 
 export interface ModelState {

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
 import { parseJson } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
-import type { FeedName } from './feed-checkpoints.js';
 import { KnownNamespaces, tracksNamespaces } from './known-namespaces.js';
 import {
   createFeedRow,
@@ -13,6 +12,7 @@ import {
   type ModelIdentity,
   type ModelState,
   type RowName,
+  type FeedName,
 } from './model-state.js';
 import { runUnlessLocked, type ModelTransactions } from './model-transactions.js';
 import { ParkedEvents, parkedSchemaOf } from './parking/parked-events.js';

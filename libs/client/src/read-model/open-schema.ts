@@ -1,8 +1,8 @@
 import { setTimeout as after } from 'node:timers/promises';
 import { MetadError, type LineageReply } from '@metad/contract';
 import { mayRetry, WATCH_REQUEST } from '../watch/watch-wire.js';
-import type { ModelClient } from './cluster-inquiries.js';
 import type { ModelDefinition } from './model-definition.js';
+import type { ModelClient } from './model-dependencies.js';
 import { ModelLog } from './model-log.js';
 import { positionOf, type ModelIdentity, type ModelState } from './model-state.js';
 import type { ModelStore } from './model-store.js';

@@ -25,12 +25,13 @@ import { ON_MEMORY_METAD } from '../test-marks.js';
 import { AdministratorRequests } from './administrator-requests.js';
 import { findDatabaseWarnings } from './database-warnings.js';
 import { checkHandler, schemasOf, scopeOf, type ModelDefinition } from './model-definition.js';
+import type { RunnerDependencies } from './model-dependencies.js';
 import { refuseTwinTables, requireNamespaceInKeys } from './model-entities.js';
 import { ModelPartitions } from './model-partitions.js';
 import { stayRegistered } from './model-registration.js';
 import { createModelRepository } from './model-repository.js';
-import { ModelRequests, refusal } from './model-requests.js';
-import { ModelRunner, type RunnerDependencies } from './model-runner.js';
+import { ModelRequests } from './model-requests.js';
+import { ModelRunner } from './model-runner.js';
 import { registeredIdOf } from './model-state.js';
 import { ModelStore, UNDEFINED_TABLE } from './model-store.js';
 import { ModelTransactions } from './model-transactions.js';
@@ -44,6 +45,7 @@ import type {
   ReadModelWaitOptions,
 } from './read-model-handle.js';
 import type { ReadModelHandler } from './read-model.decorator.js';
+import { refusal } from './refusal.js';
 import { SchemaLease } from './schema-lease.js';
 import { quoteName, TableSet, type EntityType } from './tables/index.js';
 

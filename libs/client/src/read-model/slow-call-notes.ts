@@ -3,8 +3,7 @@
  * that waits for that row holds the others, so the note is a further row of `metad_state`.
  */
 import type { SlowCall } from '../cqrs/handler-calls.js';
-import type { FeedName } from './feed-checkpoints.js';
-import type { FeedRow, ModelState } from './model-state.js';
+import type { FeedRow, ModelState, FeedName } from './model-state.js';
 import { stateTableIn, type ModelStore } from './model-store.js';
 import type { ReadModelError } from './read-model-handle.js';
 

@@ -1,12 +1,9 @@
 import { setTimeout as after } from 'node:timers/promises';
-import type { LoggerService } from '@nestjs/common';
-import type { BackoffOptions } from '../call/backoff.js';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
-import type { HandlerLimits, SlowCall } from '../cqrs/handler-calls.js';
-import type { MetadClient } from '../metad-client.js';
+import type { SlowCall } from '../cqrs/handler-calls.js';
 import { BatchApplier } from './batch-applier.js';
-import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
+import { FeedCheckpoints } from './feed-checkpoints.js';
 import {
   BuildMessages,
   CompleteMessages,
@@ -15,32 +12,16 @@ import {
   missedErasuresOf,
   type MessageSource,
 } from './feed-messages.js';
-import { feedTitleOf, type ModelDefinition } from './model-definition.js';
+import { feedTitleOf } from './model-definition.js';
+import type { FeedDependencies } from './model-dependencies.js';
 import { ModelLog } from './model-log.js';
-import type { ModelPartitions } from './model-partitions.js';
-import type { FeedRow, ModelState } from './model-state.js';
-import type { ModelStore } from './model-store.js';
+import type { FeedRow, ModelState, FeedName } from './model-state.js';
 import { CallTimeout, handlerTimeoutMsDefault } from './parking/call-timeout.js';
 import { ParkedRetries } from './parking/parked-retries.js';
 import type { ReadModelError } from './read-model-handle.js';
-import type { ReadModelHandler } from './read-model.decorator.js';
 import { writeNote } from './slow-call-notes.js';
 import { TableBuffer } from './tables/index.js';
 import { WatchedCaller } from './watched-caller.js';
-
-export interface FeedDependencies {
-  readonly model: ModelDefinition;
-  readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
-  readonly store: ModelStore;
-  readonly partitions: ModelPartitions;
-  readonly handler: ReadModelHandler;
-  readonly handlerLimits: HandlerLimits;
-  readonly logger: Pick<LoggerService, 'warn' | 'error'>;
-  readonly backoff: BackoffOptions;
-  readonly bufferBytesMax: number | undefined;
-  /** Called after this instance has changed the feed's row. */
-  onChanged(row: FeedRow): void;
-}
 
 /** Nobody reads the scratch tables, so their batches may wait for further entries. */
 const buildLingerMs = 100;

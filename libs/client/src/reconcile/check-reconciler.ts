@@ -11,7 +11,7 @@ import {
   type Check,
 } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
-import type { KindReference, ReconcileHandler, ReconcilerOptions } from './reconciler-types.js';
+import type { KindReference, RecordHandler, ReconcilerOptions } from './reconciler-types.js';
 
 export const concurrencyMax = 1_024;
 /** The owner label of the election has seven bytes for each of the `statusFields`. */
@@ -63,7 +63,7 @@ export function checkReconciler(
   namespace: string,
   kind: KindReference,
   options: ReconcilerOptions,
-  handler: ReconcileHandler,
+  handler: RecordHandler,
 ): void {
   requireArgument(
     namespace !== ALL_NAMESPACES,

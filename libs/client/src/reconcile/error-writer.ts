@@ -1,9 +1,9 @@
 import type { RecordBody } from '@metad/contract';
 import { ERROR_FIELDS } from '@metad/kinds';
-import type { CoordinationContext } from '../coordination/context.js';
 import { isTransient } from '../coordination/errors.js';
 import { DelayQueue } from './delay-queue.js';
 import type { ReconciledKind, StoredError } from './reconciled-kind.js';
+import type { ReconcilerDependencies } from './reconciler-dependencies.js';
 import type { FailingRecord } from './reconciler-types.js';
 import type { RecordKeys } from './record-keys.js';
 import { isConflict } from './result-writer.js';
@@ -50,7 +50,7 @@ export class ErrorWriter {
   private cancelSecond = (): void => {};
 
   constructor(
-    private readonly context: CoordinationContext,
+    private readonly context: ReconcilerDependencies,
     private readonly options: ErrorWriterOptions,
   ) {
     this.due = new WorkQueue(options.keys, writesInFlightMax);

@@ -4,7 +4,7 @@ import { checkOptions, optional } from '../coordination/check-options.js';
 import { checkBeforeReading } from '../coordination/lease.js';
 import { copyData, copyOptions } from '../copy.js';
 import { runAsCall } from './current-call.js';
-import type { ReconcileContext, ReconcileHandler, ReconcileResult } from './reconciler-types.js';
+import type { CallContext, RecordHandler, ReconcileResult } from './reconciler-types.js';
 
 const resultChecks = {
   status: () => null,
@@ -17,7 +17,7 @@ export class HandlerCaller {
 
   constructor(
     private readonly clock: Clock,
-    private readonly handler: ReconcileHandler,
+    private readonly handler: RecordHandler,
     private readonly timeoutMs: number | undefined,
     private readonly stopSignal: AbortSignal,
   ) {
@@ -31,9 +31,9 @@ export class HandlerCaller {
    * returned without finishing its work. `onTimeout` does not wait for the handler to settle.
    */
   async call(
-    method: keyof ReconcileHandler,
+    method: keyof RecordHandler,
     record: RecordBody,
-    context: Omit<ReconcileContext, 'signal'>,
+    context: Omit<CallContext, 'signal'>,
     kinds: readonly string[],
     onTimeout: (error: Error) => void,
   ): Promise<ReconcileResult | null> {
@@ -49,7 +49,7 @@ export class HandlerCaller {
     this.controllers.add(controller);
     try {
       const call = { namespace: record.namespace, kinds, position: context.position, signal };
-      const handle = (): ReturnType<ReconcileHandler['reconcile']> =>
+      const handle = (): ReturnType<RecordHandler['reconcile']> =>
         this.handler[method]?.(copyData(record), { ...context, signal });
       const result = (await runAsCall(call, handle)) ?? {};
       if (signal.aborted) return null;

@@ -1,10 +1,10 @@
 import { ALL_NAMESPACES } from '@metad/contract';
-import type { CoordinationContext } from '../coordination/context.js';
 import type { Leadership } from '../coordination/election.js';
 import { Outage } from '../watch/outage.js';
 import { OutageMonitor } from '../watch/outage-monitor.js';
 import { createWatchTransport } from '../watch/watch-wire.js';
 import { ReconcileLoop, type ReconcilerDefinition } from './reconcile-loop.js';
+import type { ReconcilerDependencies } from './reconciler-dependencies.js';
 
 const probeIntervalMs = 3_000;
 
@@ -22,7 +22,7 @@ export class LoopSupervisor {
   private fail: (reason: unknown) => void = () => {};
 
   constructor(
-    private readonly context: CoordinationContext,
+    private readonly context: ReconcilerDependencies,
     private readonly definition: ReconcilerDefinition,
     private readonly leadership: Leadership,
   ) {

@@ -1,7 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { RecordBody } from '@metad/contract';
 import { rejectOnAbort } from '../call/abort.js';
-import type { CoordinationContext } from '../coordination/context.js';
 import type { Leadership } from '../coordination/election.js';
 import { toError } from '../coordination/errors.js';
 import { checkBeforeReading } from '../coordination/lease.js';
@@ -12,11 +11,12 @@ import { ErrorWriter } from './error-writer.js';
 import { HandlerCaller } from './handler-caller.js';
 import type { ReconciledKind } from './reconciled-kind.js';
 import { ReconcilerCaches } from './reconciler-caches.js';
+import type { ReconcilerDependencies } from './reconciler-dependencies.js';
 import type {
   FailingRecord,
   KindReference,
-  ReconcileContext,
-  ReconcileHandler,
+  CallContext,
+  RecordHandler,
   ReconcileResult,
   ReconcilerOptions,
   ReconcilerStatus,
@@ -49,7 +49,7 @@ const writeInSlotMsMax = 500;
 export interface ReconcilerDefinition {
   readonly kind: ReconciledKind;
   readonly options: ReconcilerOptions;
-  readonly handler: ReconcileHandler;
+  readonly handler: RecordHandler;
   readonly report: (error: unknown, record?: RecordName) => void;
   readonly closeSignal: AbortSignal;
   readonly isReconciled: (kind: KindReference) => Promise<boolean>;
@@ -101,7 +101,7 @@ export class ReconcileLoop {
   private readonly onLeadershipEnded = (): void => this.stop(this.leadership.signal.reason);
 
   constructor(
-    private readonly context: CoordinationContext,
+    private readonly context: ReconcilerDependencies,
     private readonly definition: ReconcilerDefinition,
     private readonly leadership: Leadership,
     /** The partitions that the caches omit. */
@@ -377,9 +377,9 @@ export class ReconcileLoop {
       fence: this.leadership.fence,
       position: this.caches.position,
       unchanged: kind.unchangedStep(this.keys.idOf(key), record),
-      cache: this.caches.createViews(client.namespace) as ReconcileContext['cache'],
+      cache: this.caches.createViews(client.namespace) as CallContext['cache'],
     };
-    const method = kind.methodFor(record) as keyof ReconcileHandler;
+    const method = kind.methodFor(record) as keyof RecordHandler;
     const onTimeout = (error: Error): void => this.markOverdue(key, error);
     const result = await this.handlerCaller.call(
       method,

@@ -6,7 +6,7 @@ import {
   type KindDeclaration,
 } from '@metad/kinds';
 import { findCommand, kindNamesOf, toKeyFields, type KindNames } from '../kinds/kind-names.js';
-import { bindStep } from '../kinds/kind-steps.js';
+import { bindStep } from '../kinds/step-namespaces.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import { requireArgument } from './check-reconciler.js';
 import type { ReconcileResult, ReconcilerOptions } from './reconciler-types.js';

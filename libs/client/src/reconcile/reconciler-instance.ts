@@ -6,16 +6,16 @@ import { waitOrAbort } from '../call/abort.js';
 import { retryBackoffMs } from '../call/backoff.js';
 import type { ClientCore } from '../client-core.js';
 import { errorBackoff } from '../coordination/contender.js';
-import type { CoordinationContext } from '../coordination/context.js';
 import type { Election } from '../coordination/election.js';
 import { isTransient, reportError, toError } from '../coordination/errors.js';
 import { isParsedDeclaration } from '../kinds/kind-names.js';
 import { checkReconciler, nameOfKind, requireArgument } from './check-reconciler.js';
 import { LoopSupervisor } from './loop-supervisor.js';
 import { ReconciledKind } from './reconciled-kind.js';
+import type { ReconcilerDependencies } from './reconciler-dependencies.js';
 import type {
   KindReference,
-  ReconcileHandler,
+  RecordHandler,
   ReconcilerOptions,
   ReconcilerStatus,
   RunningReconciler,
@@ -38,11 +38,6 @@ const STANDBY = { isLeader: false, queued: 0, running: 0, oldestWaitMs: 0 };
 /** The open reconcilers of each client. */
 const instancesByClient = new WeakMap<ClientCore, Set<ReconcilerInstance>>();
 
-interface ReconcilerContext extends CoordinationContext {
-  /** Reads a kind's declaration from the cluster. */
-  fetchKind(kind: string): Promise<KindDeclaration>;
-}
-
 /**
  * Competes in a reconciler's election, and runs a `LoopSupervisor` whenever it leads.
  *
@@ -61,10 +56,10 @@ export class ReconcilerInstance implements RunningReconciler {
   private startError: Error | null = null;
 
   constructor(
-    private readonly context: ReconcilerContext,
+    private readonly context: ReconcilerDependencies,
     private readonly kind: KindReference,
     private readonly options: ReconcilerOptions,
-    private readonly handler: ReconcileHandler,
+    private readonly handler: RecordHandler,
   ) {
     const { client, core } = context;
     checkReconciler(client.namespace, kind, options, handler);

@@ -4,7 +4,6 @@ import type { RecordBody } from '@metad/contract';
 import type { AnyKindDeclaration, KindDeclaration } from '@metad/kinds';
 import type { RecordOfKind } from '../kinds/catalog.js';
 import type { KindFinalizer, KindPutData, KindRecord } from '../kinds/handle-types.js';
-import type { MetadClient } from '../metad-client.js';
 import type { CheckStep } from '../transaction/transaction-types.js';
 import type { CacheOptions, RecordCache } from '../watch/record-cache.js';
 
@@ -103,7 +102,9 @@ export interface ReconcilerOptions<
   readonly onError?: ((error: Error, id?: string, namespace?: string) => void) | undefined;
 }
 
-export interface ReconcileContext<
+/** `ReconcileContext` with any type of client. */
+export interface CallContext<
+  Client = unknown,
   Cached = KindReference,
   K extends KindDeclaration = KindDeclaration,
 > {
@@ -118,7 +119,7 @@ export interface ReconcileContext<
   /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
   /** The reconciler's client, in the namespace of the call's record. */
-  readonly client: MetadClient<K>;
+  readonly client: Client;
 }
 
 export interface ReconcileResult<Kind = string, K extends KindDeclaration = KindDeclaration> {
@@ -133,18 +134,18 @@ export type HandlerResult<Kind, K extends KindDeclaration> =
   | void
   | Promise<ReconcileResult<Kind, K> | void>;
 
-/** The application's part of a reconciler. Both methods must be idempotent. */
-export interface ReconcileHandler<
+/** `ReconcileHandler` with any type of context. */
+export interface RecordHandler<
   Kind = string,
-  Cached = KindReference,
+  Context = CallContext,
   K extends KindDeclaration = KindDeclaration,
   Reconciled = HandlerResult<Kind, K>,
   Finalized = HandlerResult<Kind, K>,
 > {
   /** Makes the outside world match a record. */
-  reconcile(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Reconciled;
+  reconcile(record: RecordFor<Kind, K>, context: Context): Reconciled;
   /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
-  finalize?(record: RecordFor<Kind, K>, context: ReconcileContext<Cached, K>): Finalized;
+  finalize?(record: RecordFor<Kind, K>, context: Context): Finalized;
 }
 
 /** The paths of the members of `Given`, at any depth, that `Declared` lacks. */
@@ -174,10 +175,10 @@ export type KnownMembersOnly<Result, Kind, K extends KindDeclaration = KindDecla
  * The handler as an argument. The conditional type makes the compiler infer the kind before it reads
  * the handler. Otherwise it would widen an enum value in a returned status to `string`.
  */
-export type HandlerArgument<Kind, Cached, K extends KindDeclaration, Reconciled, Finalized> = [
+export type HandlerArgument<Kind, Context, K extends KindDeclaration, Reconciled, Finalized> = [
   Kind,
 ] extends [KindReference]
-  ? ReconcileHandler<Kind, Cached, K, Reconciled, Finalized> &
+  ? RecordHandler<Kind, Context, K, Reconciled, Finalized> &
       KnownMembersOnly<Reconciled | Finalized, Kind, K>
   : never;
 

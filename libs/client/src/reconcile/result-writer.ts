@@ -1,8 +1,8 @@
 import { MetadError, type RecordBody } from '@metad/contract';
 import { uuidV7 } from '../call/uuid-v7.js';
-import type { CoordinationContext } from '../coordination/context.js';
 import { isTransient } from '../coordination/errors.js';
 import type { ReconciledKind, ResultWrite } from './reconciled-kind.js';
+import type { ReconcilerDependencies } from './reconciler-dependencies.js';
 import type { RecordKeys } from './record-keys.js';
 
 /** The writes for one generation of a record. */
@@ -27,7 +27,7 @@ export class ResultWriter {
   private readonly progress = new Map<string, Progress>();
 
   constructor(
-    private readonly context: CoordinationContext,
+    private readonly context: ReconcilerDependencies,
     private readonly kind: ReconciledKind,
     private readonly keys: RecordKeys,
     private readonly signal: AbortSignal,

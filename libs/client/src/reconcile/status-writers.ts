@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto';
 import { ALL_NAMESPACES } from '@metad/contract';
 import type { KindDeclaration } from '@metad/kinds';
+import type { WatchOpener } from '../client-roles.js';
 import type { LockRecord } from '../kinds/lock.js';
-import type { MetadClient } from '../metad-client.js';
 import { requireArgument } from './check-reconciler.js';
 import type { ReconcilerOptions } from './reconciler-types.js';
 
@@ -52,7 +52,7 @@ export function checkStatusWriters(writer: StatusWriter, other: StatusWriter): v
 
 /** Throws INVALID_ARGUMENT if the leader of another election writes the same status. */
 export async function checkLeadingWriters(
-  client: MetadClient,
+  client: WatchOpener,
   writer: StatusWriter,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,8 +1,7 @@
-import type { MetadClient } from '../../metad-client.js';
+import type { MetadClient, ReconcileHandler } from '../../metad-client.js';
 import type {
   KindReference,
   KnownMembersOnly,
-  ReconcileHandler,
   ReconcilerOptions,
   RunningReconciler,
 } from '../../reconcile/reconciler-types.js';

@@ -1,22 +1,35 @@
 import { READ_MODEL_LIMITS } from '@metad/contract';
-import type { BatchApplier } from '../batch-applier.js';
-import type { FeedName, FeedTransaction } from '../feed-checkpoints.js';
+import type { FeedTransaction } from '../feed-checkpoints.js';
 import { isSameEntry, namespaceOf, type RecordMessage } from '../model-caller.js';
-import type { ParkedNamespace } from '../model-state.js';
+import type { FeedDependencies } from '../model-dependencies.js';
+import type { ParkedNamespace, FeedName } from '../model-state.js';
 import { isTransientRejection, withNote, type Rejection } from '../rejection.js';
 import { hasInstanceWithoutIsolate } from '../schema-lease.js';
-import type { FeedDependencies } from '../table-feed.js';
 import { eraseParked, replacesParkedEvents } from './parked-erasures.js';
 import { afterFailure, findParked, withParked } from './parked-namespaces.js';
 
 /** The failures that a transaction has met, by the first message that each of them parks. */
 type Causes = ReadonlyMap<RecordMessage, Rejection>;
 
+/** The methods of the `BatchApplier` that owns a `Parking`. */
+interface Applier {
+  handle(
+    transaction: FeedTransaction,
+    messages: readonly RecordMessage[],
+    isEntry: boolean,
+  ): Promise<Rejection | null>;
+  undoIfRejected(
+    transaction: FeedTransaction,
+    work: () => Promise<Rejection | null>,
+  ): Promise<Rejection | null>;
+  logRejection(rejection: Rejection, outcome: string): void;
+}
+
 /** Keeps the events of parked namespaces from the handlers of one feed, and parks a namespace that fails. */
 export class Parking {
   constructor(
     private readonly name: FeedName,
-    private readonly applier: Pick<BatchApplier, 'handle' | 'undoIfRejected' | 'logRejection'>,
+    private readonly applier: Applier,
     private readonly dependencies: Pick<FeedDependencies, 'model' | 'store' | 'backoff'>,
   ) {}
 

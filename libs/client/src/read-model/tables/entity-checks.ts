@@ -2,8 +2,9 @@
 // reject the entities for which either would not hold.
 
 import { BaseEntity, type DataSource, type EntityMetadata } from 'typeorm';
-import type { ColumnMetadata } from './table-definition.js';
 import type { EntityType } from './tables.js';
+
+export type ColumnMetadata = EntityMetadata['columns'][number];
 
 const STATE_TABLE = 'metad_state';
 

@@ -4,8 +4,9 @@
 
 import { FindOperator, type Driver, type QueryRunner } from 'typeorm';
 import { driverDefaultsOf, type DriverDefaults } from '../../typeorm/typeorm-internals.js';
+import type { ColumnMetadata } from './entity-checks.js';
 import { parameterText } from './parameter-text.js';
-import type { ColumnDefinition, ColumnMetadata, TableDefinition } from './table-definition.js';
+import type { ColumnDefinition, TableDefinition } from './table-definition.js';
 import {
   keyConverter,
   storedValueConverter,

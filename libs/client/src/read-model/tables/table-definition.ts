@@ -3,11 +3,9 @@
 
 import { createHash } from 'node:crypto';
 import type { DataSource, EntityMetadata } from 'typeorm';
-import { unfitEntityError } from './entity-checks.js';
+import { unfitEntityError, type ColumnMetadata } from './entity-checks.js';
 import { formatArray } from './parameter-text.js';
 import { qualify, quoteName, quoteNames, quoteText } from './sql.js';
-
-export type ColumnMetadata = EntityMetadata['columns'][number];
 
 /** PostgreSQL truncates longer names. */
 const nameBytesMax = 63;
