@@ -6,7 +6,7 @@ import {
   type CommandWarning,
   type NatsSubjectBuilders,
 } from '@metad/contract';
-import type { Random } from '@metad/foundation';
+import type { Random, BackoffOptions } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, lockKindDeclaration, type KindDeclaration } from '@metad/kinds';
 import {
   ConnectionStatusTracker,
@@ -15,7 +15,6 @@ import {
   systemClock,
   type WireConnection,
 } from '@metad/wire';
-import type { BackoffOptions } from './call/backoff.js';
 import { CommandOrder } from './call/command-order.js';
 import { OrderSupport } from './call/order-support.js';
 import { RecordKeys } from './call/record-keys.js';

@@ -6,10 +6,9 @@ import type {
   ReadConsistencyLevel,
   CommandPrecondition,
 } from '@metad/contract';
-import type { Clock, Random } from '@metad/foundation';
+import type { Clock, Random, BackoffOptions } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import type { ReplyInboxOptions } from '@metad/wire';
-import type { BackoffOptions } from './call/backoff.js';
 import type { CallReport, RetryReport } from './call/call-statistics.js';
 
 export interface ClientOptions<

@@ -1,10 +1,5 @@
-import type { Random } from '@metad/foundation';
+import { backoffMs, type Random, type BackoffOptions } from '@metad/foundation';
 import type { MetadError } from '@metad/contract';
-
-export interface BackoffOptions {
-  readonly baseMs: number;
-  readonly capMs: number;
-}
 
 /**
  * Returns the delay before retry number `attempt` (1 is the first retry). The delay is the
@@ -17,8 +12,7 @@ export function retryBackoffMs(
   random: Random,
   retryAfterMs: number,
 ): number {
-  const ceiling = Math.min(options.capMs, options.baseMs * 2 ** Math.min(attempt - 1, 16));
-  return retryAfterMs + random.fraction() * ceiling;
+  return retryAfterMs + backoffMs(options, attempt - 1, { share: 1, random });
 }
 
 /** Returns the delay that an error asks for, or zero. */

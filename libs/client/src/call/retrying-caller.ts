@@ -1,6 +1,6 @@
 import { ERROR_CODES, isForgottenCommandError, MetadError } from '@metad/contract';
 import type { NatsSubjectBuilders } from '@metad/contract';
-import type { Clock, PartitionId, Random } from '@metad/foundation';
+import type { Clock, PartitionId, Random, BackoffOptions } from '@metad/foundation';
 import {
   readReply,
   type ConnectionStatusTracker,
@@ -10,7 +10,7 @@ import {
 } from '@metad/wire';
 import type { PartitionMapCache } from '../routing/partition-map-cache.js';
 import { abortReason, rejectOnAbort, waitOrAbort } from './abort.js';
-import { retryBackoffMs, type BackoffOptions, retryAfterMsOf } from './backoff.js';
+import { retryBackoffMs, retryAfterMsOf } from './backoff.js';
 import {
   errorAfterLastAttempt,
   noReplyError,

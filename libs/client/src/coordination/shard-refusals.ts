@@ -1,4 +1,4 @@
-import type { Clock } from '@metad/foundation';
+import { backoffMs, type Clock } from '@metad/foundation';
 
 /** Number of failures of a shard's handler after which a worker refuses the shard. */
 export const shardFailuresMax = 5;
@@ -10,7 +10,7 @@ export const failuresKeptMs = 1_800_000;
 
 interface FailingShard {
   failures: number;
-  refusalMs: number;
+  endedRefusals: number;
   /** Ends the current refusal. Null while the worker accepts the shard. */
   endRefusal: (() => void) | null;
   cancelTimer: () => void;
@@ -34,7 +34,7 @@ export class ShardRefusals {
   recordFailure(shardId: string): void {
     const shard: FailingShard = this.shards.get(shardId) ?? {
       failures: 0,
-      refusalMs: refusalMsMin,
+      endedRefusals: 0,
       endRefusal: null,
       cancelTimer: () => {},
     };
@@ -46,11 +46,12 @@ export class ShardRefusals {
     shard.failures += 1;
     if (shard.failures < shardFailuresMax) return forgetAfter(failuresKeptMs);
     shard.endRefusal ??= this.refuse(shardId);
-    shard.cancelTimer = this.clock.after(shard.refusalMs, () => {
+    const refusalMs = backoffMs({ baseMs: refusalMsMin, capMs: refusalMsMax }, shard.endedRefusals);
+    shard.cancelTimer = this.clock.after(refusalMs, () => {
       shard.endRefusal?.();
       shard.endRefusal = null;
-      forgetAfter(failuresKeptMs - shard.refusalMs);
-      shard.refusalMs = Math.min(2 * shard.refusalMs, refusalMsMax);
+      forgetAfter(failuresKeptMs - refusalMs);
+      shard.endedRefusals += 1;
     });
   }
 

@@ -1,5 +1,6 @@
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { SerialQueue } from '@metad/foundation';
 
 /** The property in which a store says where it keeps its checkpoints, if other stores may do so too. */
 export const STORE_LOCATION = Symbol('store location');
@@ -51,7 +52,7 @@ export class MemoryCheckpointStore implements CheckpointStore {
  * this store only if a single instance of the application runs.
  */
 export class FileCheckpointStore implements CheckpointStore {
-  private lastSave: Promise<unknown> = Promise.resolve();
+  private readonly saves = new SerialQueue();
 
   constructor(private readonly folder: string) {}
 
@@ -70,9 +71,7 @@ export class FileCheckpointStore implements CheckpointStore {
 
   /** Saves run one at a time, because a rebuild can be requested while the subscription saves. */
   save(name: string, position: string, before: string | null): Promise<boolean> {
-    const saving = this.lastSave.then(() => this.replaceFile(name, position, before));
-    this.lastSave = saving.catch(() => undefined);
-    return saving;
+    return this.saves.run(() => this.replaceFile(name, position, before));
   }
 
   private async replaceFile(

@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn, setTimeout as after } from 'node:timers/promises';
 import type { LoggerService, Type } from '@nestjs/common';
-import { retryBackoffMs, type BackoffOptions } from '../call/backoff.js';
+import type { BackoffOptions } from '@metad/foundation';
+import { retryBackoffMs } from '../call/backoff.js';
 import { systemRandom } from '../client-core.js';
 import { checkArgument, integer, optional } from '../coordination/check-options.js';
 import { copyData } from '../copy.js';

@@ -1,5 +1,5 @@
 import type { LoggerService } from '@nestjs/common';
-import type { BackoffOptions } from '../call/backoff.js';
+import type { BackoffOptions } from '@metad/foundation';
 import type { WatchOpener, WatchRequestSender } from '../client-roles.js';
 import type { HandlerLimits } from '../cqrs/handler-calls.js';
 import type { ModelDefinition } from './model-definition.js';

@@ -1,7 +1,7 @@
 import type { LoggerService } from '@nestjs/common';
 import { formatMultiPartitionPosition, parseLogPosition } from '@metad/contract';
+import type { BackoffOptions } from '@metad/foundation';
 import { systemClock } from '@metad/wire';
-import type { BackoffOptions } from '../call/backoff.js';
 import type { WatchRequestSender } from '../client-roles.js';
 import { Outage } from '../watch/outage.js';
 import { OutageMonitor } from '../watch/outage-monitor.js';

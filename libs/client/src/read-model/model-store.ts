@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { EntityManager } from 'typeorm';
-import { parseJson } from '@metad/foundation';
+import { parseJson, SerialQueue } from '@metad/foundation';
 import { sqlStateOf } from '../typeorm/server-sessions.js';
 import { KnownNamespaces, tracksNamespaces } from './known-namespaces.js';
 import {
@@ -69,8 +69,7 @@ export class ModelStore {
   /** What `open` has found, from which a lost state is created again. */
   private opened: { readonly identity: ModelIdentity; readonly id: string } | null = null;
   private isRecreating = false;
-  /** Settles when the latest cancellation has ended. */
-  private cancelling: Promise<unknown> = Promise.resolve();
+  private readonly cancellations = new SerialQueue();
 
   constructor(
     readonly live: TableSet,
@@ -252,11 +251,9 @@ export class ModelStore {
       await this.lock(manager, 'live');
       await this.write(manager, await change(await this.readIn(manager), manager));
     };
-    const updating = this.cancelling.then(() =>
+    return this.cancellations.run(() =>
       this.transactions.run(this.live.dataSource, work, { endsPeersAfterMs: cancelPatienceMs }),
     );
-    this.cancelling = updating.catch(() => undefined);
-    return updating;
   }
 
   /**

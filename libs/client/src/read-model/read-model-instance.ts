@@ -7,8 +7,8 @@ import {
   NAME_PATTERN,
   type ReadModelGap,
 } from '@metad/contract';
+import type { BackoffOptions } from '@metad/foundation';
 import { rejectOnAbort } from '../call/abort.js';
-import type { BackoffOptions } from '../call/backoff.js';
 import {
   boolean,
   checkOptions,

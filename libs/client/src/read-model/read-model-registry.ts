@@ -9,8 +9,7 @@ import {
 } from '@nestjs/common';
 import { DiscoveryService, ModuleRef } from '@nestjs/core';
 import { DataSource } from 'typeorm';
-import { describeProvider, namedDataSourceToken } from '@metad/foundation';
-import type { BackoffOptions } from '../call/backoff.js';
+import { describeProvider, namedDataSourceToken, type BackoffOptions } from '@metad/foundation';
 import { checkOptions, integer, optional } from '../coordination/check-options.js';
 import { timerMsMax } from '../coordination/lease.js';
 import { backoffDefault } from '../cqrs/event-subscription.js';

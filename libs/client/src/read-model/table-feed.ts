@@ -1,4 +1,5 @@
 import { setTimeout as after } from 'node:timers/promises';
+import { SerialQueue } from '@metad/foundation';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
 import type { SlowCall } from '../cqrs/handler-calls.js';
@@ -41,8 +42,9 @@ export class TableFeed {
   /** The row with which the current watch was opened. */
   private opened: FeedRow | null = null;
   private skips = 0;
-  /** Resolves, after the latest write of a slow call's note, to the function that deletes it. */
-  private noting: Promise<(() => Promise<void>) | void> = Promise.resolve();
+  private readonly noteWrites = new SerialQueue();
+  /** Deletes the note of the current slow call, if one was written. */
+  private deleteNote: (() => Promise<void>) | null = null;
 
   constructor(
     private readonly name: FeedName,
@@ -96,7 +98,7 @@ export class TableFeed {
 
   async stop(): Promise<void> {
     await Promise.all([this.subscription.stop(), this.retries?.stop()]);
-    await this.noting;
+    await this.noteWrites.settled();
   }
 
   /** Reacts to what other instances have changed. */
@@ -157,10 +159,13 @@ export class TableFeed {
   private noteSlowCall(call: SlowCall | null): void {
     const { store } = this.dependencies;
     const row = this.checkpoints.latest;
-    this.noting = this.noting
-      .then(async (deleteNote) =>
-        call === null || row === null ? deleteNote?.() : writeNote(store, this.name, row, call),
-      )
+    this.noteWrites
+      .run(async () => {
+        const { deleteNote } = this;
+        this.deleteNote = null;
+        if (call === null || row === null) await deleteNote?.();
+        else this.deleteNote = await writeNote(store, this.name, row, call);
+      })
       .catch(() => undefined);
   }
 

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { RecordBody } from '@metad/contract';
+import { backoffMs } from '@metad/foundation';
 import { rejectOnAbort } from '../call/abort.js';
 import type { Leadership } from '../coordination/election.js';
 import { toError } from '../coordination/errors.js';
@@ -444,8 +445,8 @@ export class ReconcileLoop {
   }
 
   private retryDelayMs(failure: Failure): number {
-    const maxMs = this.waitsForChildren(failure) ? childrenRetryMsMax : retryMsMax;
-    return this.withJitter(Math.min(retryMsMin * 2 ** (failure.failures - 1), maxMs));
+    const capMs = this.waitsForChildren(failure) ? childrenRetryMsMax : retryMsMax;
+    return this.withJitter(backoffMs({ baseMs: retryMsMin, capMs }, failure.failures - 1));
   }
 
   /** Shortens a delay by up to half, so that records that were called together drift apart. */

@@ -1,3 +1,4 @@
+import { backoffMs } from '@metad/foundation';
 import type { WatchedScope, WatchTransport } from './watch-types.js';
 
 /** The pause between two searches for a current node doubles between these limits. */
@@ -20,7 +21,7 @@ export class StalenessTracker {
   /** The node on which the watch is open. Each opening creates a new object. */
   private host: { readonly node: unknown; isStale: boolean; hasBeenStale: boolean } | null = null;
   private reportedAt = -Infinity;
-  private searchPauseMs = searchPauseMsMin;
+  private searches = 0;
   private nextSearchAt = -Infinity;
 
   constructor(
@@ -46,7 +47,7 @@ export class StalenessTracker {
     const now = this.transport.clock.monotonic();
     host.hasBeenStale = true;
     this.currentAt = now - staleMs;
-    if (now - this.reportedAt > calmMs) this.searchPauseMs = searchPauseMsMin;
+    if (now - this.reportedAt > calmMs) this.searches = 0;
     this.reportedAt = now;
     if (now >= this.nextSearchAt) void this.search(now);
   }
@@ -63,8 +64,9 @@ export class StalenessTracker {
 
   private async search(now: number): Promise<void> {
     const { host, transport } = this;
-    this.nextSearchAt = now + this.searchPauseMs * (1 + jitter * transport.random.fraction());
-    this.searchPauseMs = Math.min(2 * this.searchPauseMs, searchPauseMsMax);
+    const pauseMs = backoffMs({ baseMs: searchPauseMsMin, capMs: searchPauseMsMax }, this.searches);
+    this.nextSearchAt = now + pauseMs * (1 + jitter * transport.random.fraction());
+    this.searches += 1;
     const { node, isStale } = (await transport.ping?.(this.scope)) ?? {};
     if (host !== this.host || host?.isStale !== true) return;
     if (node !== undefined && node !== host.node && isStale !== true) this.moveTo(node);

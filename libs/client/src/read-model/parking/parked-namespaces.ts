@@ -5,7 +5,8 @@
  *
  * The row of a feed lists its parked namespaces. This file has the functions for that list.
  */
-import { retryBackoffMs, type BackoffOptions } from '../../call/backoff.js';
+import type { BackoffOptions } from '@metad/foundation';
+import { retryBackoffMs } from '../../call/backoff.js';
 import { systemRandom } from '../../client-core.js';
 import type { FeedFailure, FeedRow, ModelState, ParkedNamespace } from '../model-state.js';
 import type { ReadModelError, ReadModelParkedNamespace } from '../read-model-handle.js';

@@ -5,6 +5,7 @@
 // - Whatever the buffer cannot predict, it writes and then reads back.
 
 import type { EntityManager, QueryRunner } from 'typeorm';
+import { SerialQueue } from '@metad/foundation';
 import { statementControlOf, type StatementControl } from '../../typeorm/postgres-transactions.js';
 import { createGuardedManager } from '../../typeorm/typeorm-internals.js';
 import { makeOpaque } from '../../opaque.js';
@@ -62,15 +63,11 @@ interface Write {
 interface Transaction {
   readonly runner: QueryRunner;
   readonly mode: WriteMode;
-  /** Settles when the last statement so far has ended. It never rejects. */
-  idle: Promise<unknown>;
-  running: number;
+  readonly statements: SerialQueue;
   /** The first error of the buffer's statements. A handler that catches it must still fail. */
   failure: { readonly error: unknown } | null;
   hasSearchPath: boolean;
 }
-
-const ignore = (): void => {};
 
 /** Keeps rows across transactions, and writes the changes of many calls with a few statements. */
 export class TableBuffer implements Tables {
@@ -123,7 +120,7 @@ export class TableBuffer implements Tables {
   /** The statement that the buffer or a handler is waiting for, or null. */
   get runningStatement(): StatementControl | null {
     const { transaction } = this;
-    return transaction?.running ? statementControlOf(transaction.runner) : null;
+    return transaction?.statements.length ? statementControlOf(transaction.runner) : null;
   }
 
   /** Binds the buffer to the transaction of `manager`. */
@@ -131,13 +128,11 @@ export class TableBuffer implements Tables {
     if (this.transaction !== null) throw new Error('the buffer is already bound to a transaction');
     const runner = manager.queryRunner;
     if (!runner?.isTransactionActive) throw new Error('the buffer needs an open transaction');
-    const idle = Promise.resolve();
     this.rejectedOrigin = null;
     this.transaction = {
       runner,
       mode,
-      idle,
-      running: 0,
+      statements: new SerialQueue(),
       failure: null,
       hasSearchPath: false,
     };
@@ -147,7 +142,11 @@ export class TableBuffer implements Tables {
   end(): void {
     const { transaction } = this;
     if (transaction === null) return;
-    if (transaction.failure !== null || transaction.running > 0 || this.unwrittenBytes > 0)
+    if (
+      transaction.failure !== null ||
+      transaction.statements.length > 0 ||
+      this.unwrittenBytes > 0
+    )
       this.discard();
     this.transaction = null;
   }
@@ -316,8 +315,7 @@ export class TableBuffer implements Tables {
   private run<Result>(transaction: Transaction, work: () => Promise<Result>): Promise<Result> {
     const writes = this.queue.splice(0);
     const runner = (): QueryRunner => this.requireTransaction(transaction).runner;
-    transaction.running += 1;
-    const result = transaction.idle.then(async () => {
+    return transaction.statements.run(async () => {
       try {
         if (transaction.failure !== null) throw transaction.failure.error;
         if (transaction.mode === 'replacing') await this.replaceRows(runner, writes);
@@ -328,12 +326,8 @@ export class TableBuffer implements Tables {
         explainRowSecurity(error);
         transaction.failure ??= { error };
         throw error;
-      } finally {
-        transaction.running -= 1;
       }
     });
-    transaction.idle = result.catch(ignore);
-    return result;
   }
 
   private async replaceRows(runner: () => QueryRunner, writes: readonly Write[]): Promise<void> {
