@@ -1,12 +1,10 @@
 import { setTimeout as after } from 'node:timers/promises';
-import type { LoggerService } from '@nestjs/common';
-import type { BackoffOptions } from '../call/backoff.js';
+import { SerialQueue } from '@metad/foundation';
 import type { FollowedMessage } from '../cqrs/batch-handler.js';
 import { batchSizeMax, EventSubscription } from '../cqrs/event-subscription.js';
-import type { HandlerLimits, SlowCall } from '../cqrs/handler-calls.js';
-import type { MetadClient } from '../metad-client.js';
+import type { SlowCall } from '../cqrs/handler-calls.js';
 import { BatchApplier } from './batch-applier.js';
-import { FeedCheckpoints, type FeedName } from './feed-checkpoints.js';
+import { FeedCheckpoints } from './feed-checkpoints.js';
 import {
   BuildMessages,
   CompleteMessages,
@@ -15,32 +13,16 @@ import {
   missedErasuresOf,
   type MessageSource,
 } from './feed-messages.js';
-import { feedTitleOf, type ModelDefinition } from './model-definition.js';
+import { feedTitleOf } from './model-definition.js';
+import type { FeedDependencies } from './model-dependencies.js';
 import { ModelLog } from './model-log.js';
-import type { ModelPartitions } from './model-partitions.js';
-import type { FeedRow, ModelState } from './model-state.js';
-import type { ModelStore } from './model-store.js';
+import type { FeedRow, ModelState, FeedName } from './model-state.js';
 import { CallTimeout, handlerTimeoutMsDefault } from './parking/call-timeout.js';
 import { ParkedRetries } from './parking/parked-retries.js';
 import type { ReadModelError } from './read-model-handle.js';
-import type { ReadModelHandler } from './read-model.decorator.js';
 import { writeNote } from './slow-call-notes.js';
 import { TableBuffer } from './tables/index.js';
 import { WatchedCaller } from './watched-caller.js';
-
-export interface FeedDependencies {
-  readonly model: ModelDefinition;
-  readonly client: Pick<MetadClient, 'watch' | 'namespace'>;
-  readonly store: ModelStore;
-  readonly partitions: ModelPartitions;
-  readonly handler: ReadModelHandler;
-  readonly handlerLimits: HandlerLimits;
-  readonly logger: Pick<LoggerService, 'warn' | 'error'>;
-  readonly backoff: BackoffOptions;
-  readonly bufferBytesMax: number | undefined;
-  /** Called after this instance has changed the feed's row. */
-  onChanged(row: FeedRow): void;
-}
 
 /** Nobody reads the scratch tables, so their batches may wait for further entries. */
 const buildLingerMs = 100;
@@ -60,8 +42,9 @@ export class TableFeed {
   /** The row with which the current watch was opened. */
   private opened: FeedRow | null = null;
   private skips = 0;
-  /** Resolves, after the latest write of a slow call's note, to the function that deletes it. */
-  private noting: Promise<(() => Promise<void>) | void> = Promise.resolve();
+  private readonly noteWrites = new SerialQueue();
+  /** Deletes the note of the current slow call, if one was written. */
+  private deleteNote: (() => Promise<void>) | null = null;
 
   constructor(
     private readonly name: FeedName,
@@ -115,7 +98,7 @@ export class TableFeed {
 
   async stop(): Promise<void> {
     await Promise.all([this.subscription.stop(), this.retries?.stop()]);
-    await this.noting;
+    await this.noteWrites.settled();
   }
 
   /** Reacts to what other instances have changed. */
@@ -176,10 +159,13 @@ export class TableFeed {
   private noteSlowCall(call: SlowCall | null): void {
     const { store } = this.dependencies;
     const row = this.checkpoints.latest;
-    this.noting = this.noting
-      .then(async (deleteNote) =>
-        call === null || row === null ? deleteNote?.() : writeNote(store, this.name, row, call),
-      )
+    this.noteWrites
+      .run(async () => {
+        const { deleteNote } = this;
+        this.deleteNote = null;
+        if (call === null || row === null) await deleteNote?.();
+        else this.deleteNote = await writeNote(store, this.name, row, call);
+      })
       .catch(() => undefined);
   }
 
