@@ -146,6 +146,11 @@ export function hasSelectorSyntax(wanted: string): boolean {
   }
 }
 
+/**
+ * A label string always matches literally, so `a=x,y` looks for the value `x,y`. If the string also
+ * has the syntax of a selector, either reading may match: `formula==A1` finds the values `A1` and
+ * `=A1`.
+ */
 function labelFilterConditions(path: string, wanted: string | Data): FilterCondition[] {
   const literals = literalRequirements(wanted);
   if (typeof wanted !== 'string' || !hasSelectorSyntax(wanted))

@@ -18,10 +18,13 @@ export const ERROR_FIELDS = {
   lastError: {
     type: 'object',
     fields: {
+      /** The error's message, without its stack or cause. */
       message: { type: 'text', maxLength: 512 },
+      /** The time of the failure, by the reconciler's clock. */
       at: { type: 'time' },
+      /** The consecutive failures in this generation, under the reconciler's current leader. */
       attempts: { type: 'integer', min: 1 },
-      /** The name of a secondary reconciler. The one that writes `observedGeneration` omits it. */
+      /** The name of a reconciler with `observes: false`. The one that writes `observedGeneration` omits it. */
       reconciler: { type: 'text', optional: true },
     },
     optional: true,

@@ -1,6 +1,6 @@
 // An edit creates a record, changes its desired state or a secret, begins its deletion, or removes it.
 // Statuses, managed fields, ownership and the conversions of a kind change are no edits. A resealing is
-// none either, but only the command shows that.
+// none either, but only the command shows that. Nor is a renewal, or a declared command that changes no field.
 import { isJsonEqual, type JsonRecordData } from '@metad/eventsourcing';
 import { memoizeByObject } from '@metad/foundation';
 import type { KindDeclaration } from '../declaration.js';

@@ -20,7 +20,17 @@ import type { kindDeclarationSchema } from '../rules/declaration-parser/declarat
 
 type Immutable<T> = T extends object ? { readonly [N in keyof T]: Immutable<T[N]> } : T;
 
-/** Declaration of an application's custom kind. It has the same structure as a kind in YAML. */
+/**
+ * Declaration of an application's custom kind. It has the same structure as a kind in YAML, but
+ * cannot have `references`, `cascade`, `includes`, `checks`, `commands`, `errors`, `dropped`,
+ * `from`, `secret`, `commandsOnly`, `where` or conditions on the parent. `consumes` can be only on
+ * a field, and names one remainder of the parent. An applied kind may consume a remainder of such a
+ * kind.
+ *
+ * The kind has `reconciled`, `finalizers`, `remainderOf`, `consumes` and `uniqueInNamespace` either
+ * from its first version or never. A node whose code changes one of them stops before it opens any
+ * records.
+ */
 export type CustomKind = Immutable<z.input<typeof kindDeclarationSchema>>;
 type Fields = NonNullable<CustomKind['fields']>;
 

@@ -1,4 +1,4 @@
-// Decides the computed fields of a put or patch. docs/guides/kinds.md states the rules.
+// Decides the computed fields of a put or patch. docs/guides/kinds.md and changing-kinds.md describe them.
 //
 // A renamed field is stored under both names, each computed from the other. Filters, watches, SQL
 // and released clients thus work with either name, and nothing is converted on read.
@@ -113,6 +113,7 @@ function resolvePair(pair: ComputedPair, data: MutableData, write: ComputedWrite
     delete data[pair.older.name];
   }
   completePair(pair, data, write.budget, write.level);
+  // The partner's default can give a removed field another value. The writer must then give a value.
   for (const { name, fallback } of removed) {
     if (isJsonEqual(data[name], fallback)) continue;
     throw rejectField(name, `${name} cannot be removed, because its partner gives it a value`);
@@ -139,7 +140,8 @@ function removes(pair: ComputedPair, field: ComputedField, write: ComputedWrite)
 
 /**
  * An older application carries the newer field along from an earlier read. If the record has changed
- * since, that stale value would look like a change, and override the field that the writer means.
+ * since, that stale value would look like a change, and override the field that the writer means. A put
+ * with `knownFields`, or one that expects the record's version or generation, is free of that doubt.
  */
 function requireDeliberate({ older, newer }: ComputedPair, write: ComputedWrite): void {
   const { given, isPatch, isCurrent, knownFields, budget } = write;

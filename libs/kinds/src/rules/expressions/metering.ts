@@ -1,5 +1,20 @@
 // Counts the work of an expression, which the library does not limit. Every call and iteration pays
-// before it runs. docs/reference/expressions.md states the costs, which are replicated rules.
+// before it runs, and an exhausted budget fails the write even where `||` or `&&` would ignore an error.
+//
+// The costs are replicated rules. The size of a value is 8, plus the length of a string, or the sizes of
+// all items and keys. A timestamp or duration has the size 192. Each charge is rounded down.
+//
+//   The expression                    1 for each operation and operand
+//   Its inputs; its result            size / 64
+//   A loop                            number of items / 8
+//   Each iteration                    1 for each operation and operand of the body, plus 2 to 6
+//   An operator or function           size of the operands / 64
+//   `join`, `replace`, in addition    the greatest length that they can insert / 64
+//   `SEARCHES`, in addition           length of the string * length of the sought string / 4,096
+//   `unique`, instead                 size of the list / 8
+//   `matches` and `find`, instead     (length of the string + 1) * RE2 instructions / 32
+//
+// Counting items, or looking up an index or a string key, does not pay for the list or map.
 import type { CelEnv, CelFunc, CelList, CelValue } from 'cel-1';
 import type { RE2JS } from 're2js';
 import { cel, type SyntaxNode } from './cel-library.js';

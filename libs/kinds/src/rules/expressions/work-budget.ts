@@ -17,7 +17,11 @@ const workOfEntry = memoizeByObject((_limits: WorkLimits) =>
   memoizeByObject((_context: object) => ({ spent: 0 })),
 );
 
-/** Counts the work of one record's expressions, which is also part of the work of a log entry. */
+/**
+ * Counts the work of one record's expressions, which is also part of the work of a log entry.
+ * Converting an older record, computing the fields of a write, and comparing a pair in one
+ * direction each have their own budget.
+ */
 export class WorkBudget {
   /** The work of all budgets in this thread. It serves scheduling, and no rule may depend on it. */
   static total = 0;

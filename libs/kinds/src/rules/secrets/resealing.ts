@@ -1,6 +1,7 @@
 // A resealing is a patch that changes the key of some secrets and none of their values. The rules and
 // the history have no key with which to see that, so they rely on the command id. `sealRequest` accepts
-// such an id only after it has compared the values.
+// such an id only after it has compared the values. Any other write that changes a sealed text counts as
+// a change of the secret.
 import { SEALED_PREFIX } from '../../secret-fields.js';
 
 /** Follows the prefix of a rewrite's id; see `rewrites.ts`. */
