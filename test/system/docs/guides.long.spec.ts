@@ -14,11 +14,9 @@ import { tutorialChapter } from './guides/tutorial.js';
 const GUIDES = [
   'README.md',
   ...[
-    'resources',
+    'built-in-kinds',
     'locks-and-elections',
-    'discovery',
-    'shards-and-routes',
-    'custom-kinds',
+    'kinds',
     'import-and-export',
     'from-crd',
     'rules',
@@ -51,7 +49,9 @@ tutorialChapter(folder);
 
 it('the rules guide quotes the declarations that it applies', () => {
   const read = (path: string): string => readFileSync(join(repository, path), 'utf8');
-  const blocks = read('docs/guides/rules.md').match(/(?<=^```yaml\n).*?(?=\n```)/gms) ?? [];
+  // The example has no condition on a reference, so that section shows kinds of its own.
+  const [applied] = read('docs/guides/rules.md').split('## Conditions on a reference');
+  const blocks = applied.match(/(?<=^```yaml\n).*?(?=\n```)/gms) ?? [];
   const declared = read(`${EXAMPLE_KINDS}/customers.yaml`).split('\n');
   expect(blocks).not.toHaveLength(0);
   expect(declared).toEqual(expect.arrayContaining(blocks.join('\n').split('\n')));
