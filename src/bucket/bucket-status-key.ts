@@ -9,7 +9,9 @@ import { prepareStream, RESERVED_REVISIONS, type KnownRevisions } from './prepar
 export const STATUS_BUCKET = 'metad_status';
 /**
  * A status outlives its declaration, and is the only record that a removed bucket has had revisions.
- * This key says that such records may have been lost. No bucket can have its name.
+ * This key says that such records may have been lost. No bucket can have its name. While the key
+ * exists, no declaration counts as a first one. An operator may delete the key when no watcher of a
+ * removed bucket is left.
  */
 const LOSS_KEY = STATUS_BUCKET;
 /** The `confirmedAt` of a bucket that its owner has not confirmed yet. */

@@ -15,7 +15,10 @@ const REPAIRABLE: readonly PassReason[] = ['conflict', 'mismatch', 'reset', 'ver
 
 /**
  * Runs one pass over a bucket after another. A new pass is the only repair: it serves alike for an
- * edited key, a purge, a restored stream, lost writes and a reset of the watch.
+ * edited key, a purge, a restored stream, lost writes and a reset of the watch. A change of the leader
+ * or of the kind's defaults starts one too, as does a timeout or an unexpected reply of JetStream.
+ *
+ * The writer's watches count towards the namespace's quota, and each pass takes a consumer of the stream.
  */
 export class BucketWriter {
   /** The number of passes that this writer has started, by reason. */

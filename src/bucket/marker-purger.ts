@@ -5,7 +5,10 @@ import type { BucketStream, StreamState } from './bucket-ports.js';
 /** The number of delete markers that are purged together. */
 export const purgesMax = 16;
 
-/** Removes delete markers from a bucket and from its index, oldest first. */
+/**
+ * Removes delete markers from a bucket and from its index, oldest first. nats-server 2.9.10 returns
+ * their room to the account only when it restarts.
+ */
 export class MarkerPurger {
   constructor(
     private readonly stream: BucketStream,

@@ -5,6 +5,18 @@
  * watcher would silently skip its entries, so the sequence must jump. But a jump removes the entries
  * of the stream, and a replicated mirror writes a log entry for each skipped sequence, so jumps must
  * be as rare and as short as possible.
+ *
+ * - A purged stream continues after its last revision.
+ * - The replacement of a lost stream continues after the reservation, if its status or writer remains.
+ * - A stream that an operator created before the bucket's first declaration continues after its last
+ *   revision, or else after `RESERVED_REVISIONS`. One that shows such a short jump continues as it is.
+ * - Any other stream continues after the time in microseconds. Under a mirror, a used stream keeps its
+ *   revisions instead, and a new one makes the short jump. JetStream lists only the mirrors in the
+ *   same account and domain of clustered brokers.
+ *
+ * Only the readers that follow `epoch` recover if a jump is omitted for a mirror, or if nothing shows
+ * the loss. Nothing does if a bucket and its status both return to an old copy while the writer
+ * changes, or if both are created again for a cluster that has never declared the bucket.
  */
 import type { Clock } from '@metad/foundation';
 import { BucketError } from './bucket-error.js';

@@ -39,7 +39,10 @@ const consumerIdleMs = 60_000;
 const FETCH = { firstMessages: 16, messagesMax: 1_024, bytes: 1024 * 1024 };
 /** A cluster can confirm a new consumer before every broker can reach it, so a fetch is repeated. */
 const FETCH_RETRY = { attemptsMax: 20, delayMs: 50 };
-/** Before this version of nats-server, a restarted replica can repeat a key's purge for all keys. */
+/**
+ * Before this version of nats-server, a restarted replica can repeat a key's purge for all keys. A
+ * replicated stream can also accept two conflicting writes, which a new pass repairs.
+ */
 const SAFE_PURGE_VERSION = '2.9.21';
 /** From this version on, a mirror with one replica is known to follow any jump in a single step. */
 const MIRROR_JUMP_VERSION = '2.10.27';

@@ -8,7 +8,7 @@ import { describeWith } from '../../fixtures/needs.js';
 
 const repository = join(import.meta.dirname, '../../..');
 const program = join(repository, 'tools/packages/go-address.mjs');
-const GUIDE = 'docs/guides/other-languages.md';
+const GUIDE = 'docs/guides/go.md';
 
 let copy: string;
 const run = (command, args, cwd = copy) =>

@@ -14,11 +14,21 @@ import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 import { TenantBroker } from '../../fixtures/secured/tenant-broker.js';
 import { GoProbe, PLACEMENT_KIND } from './go-probe.js';
 
-const guidePath = join(import.meta.dirname, '../../../docs/guides/other-languages.md');
+const guidePath = join(import.meta.dirname, '../../../docs/guides/go.md');
 const [, service = ''] = /^```go\n([^]*?)^```$/m.exec(readFileSync(guidePath, 'utf8')) ?? [];
 
 let folder: string;
 const closers: (() => unknown)[] = [];
+
+const applyKind = (node: TestNode, written: object) =>
+  eventually('the kind is applied', async () => {
+    const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ written }),
+    });
+    return response.ok;
+  });
 
 describeWith(missingGo() ?? missingNatsServer(), 'the Go module', () => {
   beforeAll(() => {
@@ -57,13 +67,14 @@ describeWith(missingGo() ?? missingNatsServer(), 'the Go module', () => {
       await answers('acme', /^503 the cache has not loaded/);
 
       await cluster.start('n1');
+      await applyKind(cluster.node('n1'), PLACEMENT_KIND);
       await answers('acme', /^404 /);
       for (const cell of ['eu-1', 'eu-2']) {
-        await cluster.client.command('PlaceTenant', { tenantId: 'acme', cell });
+        await cluster.client.command('PutPlacement', { name: 'acme', cell });
         await running.says(new RegExp(`acme is in ${cell}\n`));
         await answers('acme', new RegExp(`^200 ${cell}\n`));
       }
-      await cluster.client.command('EvictTenant', { tenantId: 'acme' });
+      await cluster.client.command('DeletePlacement', { name: 'acme' });
       await running.says(/acme was removed\n/);
       await answers('acme', /^404 /);
 
@@ -79,14 +90,7 @@ describeWith(missingGo() ?? missingNatsServer(), 'the Go module', () => {
     const node = new TestNode(folder, { ...broker.env, METAD_WATCH_KINDS: 'on' });
     closers.push(() => node.kill());
     await node.ready();
-    await eventually('the kind is applied', async () => {
-      const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ written: PLACEMENT_KIND }),
-      });
-      return response.ok;
-    });
+    await applyKind(node, PLACEMENT_KIND);
     const options = { namespace: 'acme', timeoutMs: patienceMs };
     const writer: MetadClient<any> = await MetadClient.over(await broker.connect('acme'), options);
     closers.push(() => writer.close());

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { parseAllDocuments } from 'yaml';
 import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';
 import { Shell } from '../../fixtures/cli/console-session.js';
 import { expectGuideOutput } from '../../fixtures/cli/typed-guide.js';
@@ -19,6 +20,7 @@ import type { TestNode } from '../../fixtures/cluster/test-node.js';
 // Clients for two languages are generated from what a node says of itself, as the guide shows it.
 
 const GUIDE = 'docs/guides/other-languages.md';
+const README_KINDS = join(import.meta.dirname, '../../../examples/kinds/placement.yaml');
 const run = promisify(execFile);
 
 let cluster: TestCluster;
@@ -27,14 +29,17 @@ let node: TestNode;
 beforeAll(async () => {
   cluster = await TestCluster.start();
   node = cluster.node('n1');
-  await eventually('a kind of an application', async () => {
-    const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ written: GPU_POOL_TEST_KIND }),
+  const ofReadme = parseAllDocuments(readFileSync(README_KINDS, 'utf8')).map((one) => one.toJS());
+  for (const written of [GPU_POOL_TEST_KIND, ...ofReadme]) {
+    await eventually(`the kind ${written.kind} is applied`, async () => {
+      const response = await fetch(`${node.http}/api/v1/admin/_any/kind/apply`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ written }),
+      });
+      return response.ok;
     });
-    return response.ok;
-  });
+  }
 });
 afterAll(() => cluster.close());
 

@@ -54,6 +54,11 @@ export interface BucketComparison {
 
 /** What a bucket's writer reports about itself. */
 export interface BucketWriterReport {
+  /**
+   * A bucket is `filling` while it is read or repaired, and `live` if its last confirmation has
+   * succeeded. The writer keeps trying a `failing` one, and still writes the values that JetStream
+   * accepts. A `held` one belongs to another incarnation, and is not written.
+   */
   readonly state: 'filling' | 'live' | 'failing' | 'held';
   /** Why the bucket is not live, or null if there is no error to report. */
   readonly reason: string | null;
