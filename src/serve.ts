@@ -22,8 +22,21 @@ export interface ServeOptions extends Partial<ApplicationNestComponents> {
  * Runs the `metad` command with an application's extensions, configured by the environment and the
  * command line. Resolves when the node has stopped, after setting the process exit code.
  *
- * The node takes over the process: it sets the umask to 077, handles signals and ends the process.
- * "The process" in docs/guides/server-modules.md lists all changes.
+ * The node takes over the process, and does not undo these changes:
+ * - The umask becomes 077, also for `restore` and `migrate`.
+ * - SIGTERM and SIGINT stop the node, and a second one ends the process at once. SIGHUP makes the
+ *   node reread its files.
+ * - After `METAD_STOP_DELAY`, a stopping node delivers no more events. It waits for the running
+ *   commands of sagas before its drain, and for 5 seconds more after it.
+ * - The process ends 200 ms after the node has stopped. After a fatal error, the shutdown hooks have
+ *   half a second.
+ * - The node sets V8's flags for pretenuring and the size of the heap, and runs collections itself.
+ *   The contexts that are created afterwards may have a global `gc`.
+ * - A retryable `MetadError` has no stack trace.
+ * - Nest's `Logger` writes to the node's log, in which `log()` has the level `info`.
+ *
+ * A wrapper of `JSON.parse` stays in place, but metad does not use it for its own data. Install it
+ * after importing metad if you can, because an earlier one makes metad's parsing slower.
  */
 export async function serve(options: ServeOptions = {}): Promise<void> {
   keepSemiSpaceSmall();

@@ -35,7 +35,10 @@ it('has every file as the manual shows it, and loads every module', () => {
   const listings = [...guide.matchAll(/```ts\n\/\/ (\S+)\n(.*?)```/gs)];
   expect(listings).toHaveLength(guide.split('```ts').length - 1);
   for (const [, path, text] of listings) expect(text).toBe(read(import.meta.dirname, path!));
-  const modules = guide.match(/(?<=export class )\w+Module/g)!;
+  // The manual shows some modules, and links to the others.
+  const modules = [...guide.matchAll(/(?:\/\/ |event-handlers\/)(src\/\w+\.module\.ts)/g)].map(
+    ([, path]) => /(?<=export class )\w+Module/.exec(read(import.meta.dirname, path!))![0],
+  );
   expect(read(import.meta.dirname, 'src/main.ts')).toContain(`[${modules.join(', ')}]`);
 });
 

@@ -21,7 +21,10 @@ export class CommittedEvent<Data = JsonRecordData> {
    * version number assigned to the deletion.
    */
   readonly version: number;
-  /** The record before the change, or null if the change created it. */
+  /**
+   * The record before the change, or null if the change created it. Like `after`, it has its fields
+   * in `value`, including those that a past version in SQL lacks.
+   */
   readonly before: StoredRecord | null;
   /** The record after the change, or null if the change removed it. */
   readonly after: StoredRecord | null;

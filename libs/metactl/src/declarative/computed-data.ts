@@ -1,5 +1,9 @@
 // Prepares the data of records whose kind has computed or dropped fields. The server decides a put by
 // what it changes, whereas a file states a result.
+//
+// In `edit`, a computed value that stays unchanged while its inputs change counts as omitted, and
+// removing one field of a pair removes both. `mirror` reports a record as rejected if such a value is
+// computed again, because the record then differs from its source.
 import { MetadError } from '@metad/contract';
 import { isJsonEqual } from '@metad/eventsourcing';
 import { desiredStateOf, type KindDeclaration } from '@metad/kinds';

@@ -86,7 +86,11 @@ export function parseWaitCondition(kind: KindDeclaration, text: string): WaitCon
   };
 }
 
-/** Parses `Ready` or `Ready=False`, which tests an item of `status.conditions` as kubectl does. */
+/**
+ * Parses `Ready` or `Ready=False`, which tests an item of `status.conditions` as kubectl does. Case is
+ * ignored, and an item whose `observedGeneration` is outdated does not count. The caller prefers a
+ * field that is named `condition`.
+ */
 function parseStatusCondition(
   kind: KindDeclaration,
   text: string,

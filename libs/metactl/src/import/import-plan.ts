@@ -1,6 +1,17 @@
 // Decides whether a run resumes the import in the state file or begins a new one, and refuses a run that
 // could apply a line twice. The cluster alone cannot prevent that: it remembers a command id only for a
 // while, and the id of a line changes when a line above it is removed.
+//
+// An input is cumulative if it has a declared command or a command in TypeScript. A second import:
+// - with the same command resumes, or sends only the appended lines;
+// - sends all lines as new commands if the first import applied nothing;
+// - with another label or namespace sends all lines, but after an interruption only with `--restart`;
+// - with other columns, or to another or a restored cluster, does the same, unless it is cumulative;
+// - is refused if imported lines have changed;
+// - with `--restart` sends all lines, unless it is cumulative. Those that the cluster remembers count
+//   as duplicates.
+// Without a state file, only the cluster recognizes an input, if all its lines are the same and it
+// still remembers them. `LineSender` then stops at the first line that would change something.
 import { randomUUID } from 'node:crypto';
 import { UsageError } from '@metad/terminal/errors.js';
 import { inputDigestOf, saltImportInputHash, type ImportState } from './import-state.js';

@@ -51,6 +51,7 @@ export class ImportReport {
       );
     }
     if (this.rejectedFile === null) return;
+    // `fileLine` is the line's number in the input, and `line` its position among the data lines.
     const entry = JSON.stringify({ line: number, fileLine, code, message, text });
     try {
       // A resumed import may reject a line again. The user would then correct and import it twice.

@@ -1,4 +1,6 @@
 // Checks records against a changed declaration with the server's own store and validators.
+// An export must include the related kinds if the kind has capacity, references or a newly required
+// parent. References to shard maps and routing tables can be checked only in an export.
 import { isJsonEqual, type StoredRecord } from '@metad/eventsourcing';
 import {
   isBeingDeleted,
@@ -55,7 +57,10 @@ export interface RecordReport {
   readonly blockingCount: number;
   /** The first of the blocking records. */
   readonly blocking: readonly RecordBlockingKindChange[];
-  /** The records whose patches a check with `oldSelf` would reject, if any. They block no change. */
+  /**
+   * The records whose patches a check with `oldSelf` would reject, because it cannot be evaluated, or
+   * is false while a field that it reads is absent. They block no change.
+   */
   readonly unpatchable?: {
     readonly count: number;
     readonly first: readonly RecordBlockingKindChange[];

@@ -67,6 +67,7 @@ export interface MirrorOptions {
  * Keeps records equal to the keys of an external store. The mirror holds an image of the source,
  * compares records with it, and writes those that differ. It compares all records whenever it
  * connects and periodically after that, and otherwise only those whose keys have changed.
+ * Rejected records are retried after each change, up to a limit, and all of them at a full comparison.
  */
 export class Mirror {
   readonly image: SourceImage;

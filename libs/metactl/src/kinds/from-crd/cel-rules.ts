@@ -1,4 +1,6 @@
 // Translates the CEL rules of Kubernetes, and the uniqueness of list items, to checks.
+// The rules nested inside a `json` value are left out with the rest of its schema. Durations and dates
+// are stored as text, so whole objects and maps that contain them are compared by their text.
 import { DECLARATION_LIMITS } from '@metad/kinds/rules';
 import type { DraftCheck, DraftField } from './draft.js';
 import { objectAt } from './schema-resolver.js';

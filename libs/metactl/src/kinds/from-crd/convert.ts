@@ -207,7 +207,10 @@ function kindNames(
   return qualified;
 }
 
-/** Chooses the key, and removes the key fields that are ids from `fields`. */
+/**
+ * Chooses the key, and removes the key fields that are ids from `fields`. The default is the property
+ * `name`, or else `id` under the name `idValue`. A key field that the schema lacks is added.
+ */
 function takeKey(
   fields: Record<string, DraftField>,
   given: readonly string[] | undefined,

@@ -1,3 +1,13 @@
+// Converts schemas to field declarations:
+// - A string becomes `text` with both lengths and its pattern, or `time` with the format `date-time`.
+//   The formats `uuid` and `byte` become patterns.
+// - An `enum` or `const` of strings becomes `enum`, or `text` with a pattern if `enum` forbids a value.
+// - Numbers and booleans keep their type and bounds, and an array becomes `list`.
+// - An object with `properties` becomes `object`, and any other `map`. A property that is neither
+//   required nor has a default is `optional`.
+// - A local `$ref` and `allOf` give the combined schema. `oneOf` and `anyOf` of one type give that
+//   type, with the properties of all alternatives.
+// - The first sentence of `description`, up to 300 characters, becomes `about`.
 import { DECLARATION_LIMITS } from '@metad/kinds/rules';
 import { isObject } from '@metad/foundation';
 import { checkOfRule, checkOfUniqueness } from './cel-rules.js';
