@@ -15,7 +15,7 @@ import {
   missingProgram,
 } from '../../fixtures/needs.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
-import type { TestNode } from '../../fixtures/cluster/test-node.js';
+import { DEFAULT_LAYOUT, type TestNode } from '../../fixtures/cluster/test-node.js';
 
 // Clients for two languages are generated from what a node says of itself, as the guide shows it.
 
@@ -27,7 +27,7 @@ let cluster: TestCluster;
 let node: TestNode;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start();
+  cluster = await TestCluster.start({ env: DEFAULT_LAYOUT });
   node = cluster.node('n1');
   const ofReadme = parseAllDocuments(readFileSync(README_KINDS, 'utf8')).map((one) => one.toJS());
   for (const written of [GPU_POOL_TEST_KIND, ...ofReadme]) {
