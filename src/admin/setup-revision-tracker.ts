@@ -27,6 +27,9 @@ interface FileState {
  * Finds out which revision of its set-up this process uses. A file on the disk is not yet in use: the node reads
  * its settings when it starts, its key when it logs in at the broker, and the polled files when they change. The
  * tracker notes the digest of each file at those same moments, and compares the digests with the stamp.
+ *
+ * Under systemd, the stamp is the file `/etc/metad/<node>.stamp`. On Kubernetes, it is a comment in the tokens file.
+ * `node.describe` reports both revisions, as `setup.used` and `setup.installed`.
  */
 @Injectable()
 export class SetupRevisionTracker implements OnModuleDestroy {

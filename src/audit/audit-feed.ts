@@ -9,7 +9,8 @@ import { formatAuditEvent, type StoredAuditEvent } from '@metad/diagnosis/audit/
  * Publishes each stored audit row to NATS as JSON. Only one batch is in flight, so a slow broker
  * cannot cause a backlog in memory. Rows that are stored while a batch is in flight, or while the
  * broker is unreachable, are counted but not published. A subscriber sees the gap in the sequence
- * numbers (`place`) and can fetch those rows from the node.
+ * numbers (`place`) and can fetch those rows from the node. An `audit.gap` row that a listing appends is
+ * not published either.
  */
 @Injectable()
 export class AuditFeed {

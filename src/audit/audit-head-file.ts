@@ -24,6 +24,7 @@ export type AuditHeads = z.infer<typeof headsSchema>;
 /**
  * Keeps the heads of the audit chains outside the database, so that a node notices lost rows even
  * after a restart. Errors are reported and not thrown, because auditing must go on without the file.
+ * The file is `audit/heads.json` in the data directory.
  */
 export class AuditHeadFile {
   constructor(

@@ -34,7 +34,9 @@ resources:
   requests: { cpu: 500m, memory: 512Mi }
   limits: { memory: 2Gi }
 
-# If true, a hook stops an upgrade that would restart a pod while another is down.
+# If true, a hook stops an upgrade that would restart a pod while another is down. It passes installations,
+# rollbacks, restores, and upgrades that restart no ready pod. If the API server stays unreachable for two
+# minutes, the hook refuses an upgrade with Helm, and only warns under Argo CD.
 upgradeGuard: false
 # With OnDelete, a pod is updated only when you delete it, as a rollout of new rules requires.
 updateStrategy: RollingUpdate
@@ -80,10 +82,12 @@ secrets:
   # If true, that Secret has no ca.crt and is used only for HTTP. The monitors then trust `extraCa`.
   tlsWithoutCa: false
   # Contains field-keys, the key file of secret fields. If empty, no kind can have a secret field.
+  # If the Secret is missing, the nodes start and log an error.
   fieldKeys: ''
 
 # The authority that signed PostgreSQL's certificate, from either a Secret or a ConfigMap. Unless the
-# database's URL has an `sslmode`, the nodes then require TLS and verify the host name too.
+# database's URL has an `sslmode`, the nodes then require TLS and verify the host name too. The backup
+# job does not connect to the database.
 databaseCa: { secret: '', configMap: '', key: ca.crt }
 # Further authorities that the nodes and the jobs trust, such as those of an OpenID provider
 # or an S3 service.
@@ -122,7 +126,9 @@ monitors:
 backup:
   enabled: false
   schedule: '15 2 * * *'
-  # A folder below /backup, or s3://bucket/prefix.
+  # A folder below /backup, or s3://bucket/prefix (METAD_BACKUP). For S3, the job stages the backup in
+  # /backup/staging, and downloads it to an emptyDir at /tmp for verification. To use the volume instead, set
+  # TMPDIR to /backup in `settings`. Without Helm, set METAD_BACKUP_STAGING and TMPDIR yourself.
   place: /backup/prod
   # How far back the backup must be able to restore, such as 30d. If empty, nothing expires.
   keep: ''
@@ -137,6 +143,8 @@ backup:
   # A Secret with the key operator.creds.
   secret: metad-operator
   # An existing ServiceAccount for the job, such as one that is bound to a role with access to S3.
+  # Alternatively, add an AWS credentials file to `secret`, and point AWS_SHARED_CREDENTIALS_FILE to it
+  # under /etc/metad.
   serviceAccount: ''
   # Annotations of the pods of all jobs, including the hook and the restore.
   podAnnotations: {}

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Both install scripts contain these functions, which examine the copy of the set-up that is being installed.
+# A script knows only its own machine, so it accepts a copy if the other copy's change has never reached that machine.
 
 # Prints the first revision at which two copies differ, or nothing. The arguments are the number and the ancestors
 # of each copy's revision. Ancestors are written as 1:id,2:id and end with the revision itself. Release 0.9 writes

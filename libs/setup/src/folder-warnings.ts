@@ -7,7 +7,7 @@ import type { SetupFile } from './setup-file.js';
 import { localPath } from './steps.js';
 
 const gitMsMax = 10_000;
-const ADVICE = 'see "Keep the folder as a team" in docs/operations/setup.md';
+const ADVICE = 'see "Keep the folder as a team" in docs/operations/production.md';
 
 export const findFolderWarnings = (
   folder: SetupFolder,

@@ -1,6 +1,11 @@
 /**
  * The folder of a set-up on disk. It records the text of each derived file as it was last written, so that
  * an operator's edit can be told from a change of the set-up. Only this module writes.
+ *
+ * Only `setup.yaml` and `secrets.yaml` must come from a safe copy if they are lost. `metad setup update` writes
+ * the derived files and `next-steps.txt` again, and nothing depends on `replaced`. Without `written.json`, which has
+ * secrets too, the next run may move edited files below `replaced`. Without `revisions.json`, a fork that has already
+ * happened may not be found. Without `pending.json`, the pending steps are no longer repeated.
  */
 import {
   closeSync,
@@ -35,7 +40,7 @@ export const SECRETS_PATH = 'secrets.yaml';
 export const RECORD_PATH = 'written.json';
 const LOCK_PATH = '.lock';
 const PRIVATE_FOLDER = { recursive: true, mode: 0o700 };
-const HEADER = '# After an edit, run `metad setup update`. See docs/operations/setup.md.\n';
+const HEADER = '# After an edit, run `metad setup update`. See docs/operations/maintenance.md.\n';
 
 /** With its core schema, the library would write `01` back as `1`. */
 const SCALARS_AS_WRITTEN = { schema: 'failsafe', customTags: ['null' as const] };

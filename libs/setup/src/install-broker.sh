@@ -314,6 +314,7 @@ echo "Installed $installed.${kept:+ The former file is $kept.}"
 
 # A reload creates a new account without subscribing to the services that it imports, so its requests
 # reach no node. The next reload subscribes. The operator's reload must therefore be the second one.
+# Any reload can deny one acknowledgement of a watch, which then recovers by itself.
 hang_up="systemctl kill --kill-who=main --signal=HUP $unit"
 importers() { printf '%s\n' "$1" | grep -Ei '^/accounts/[^/]+/imports='; }
 times=

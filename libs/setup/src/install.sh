@@ -2,6 +2,8 @@
 # Installs or updates the settings and units of one node. Run it as root on that node's machine.
 # It starts no node, and can be repeated. With --replace, the set-up's files prevail over edits on this machine.
 # It keeps a copy of what it has installed, so that it can tell a change of the set-up from such an edit.
+# A setting that was edited here stays, even with --replace, unless the set-up changes the same setting. The
+# files of another set-up are never replaced. Each replaced file is kept below /etc/metad/replaced.
 set -eu
 node=@NODE@
 setup=@SETUP@

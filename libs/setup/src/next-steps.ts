@@ -102,7 +102,8 @@ export class NextSteps {
         this.hasChanged(/^admin\/[^/]*\.json$/),
         here(`install -D -m 600 -t ~/.config/nats/context ${localPath(setup, 'admin')}/*.json`),
       ),
-      // The nodes follow at once, because PostgreSQL rejects the old password from here on.
+      // The nodes follow at once, because PostgreSQL rejects the old password from here on. A node
+      // that got the new password earlier opens no new connection until this step.
       ...when(
         !change.adoptsDatabase && this.hasChanged(/^database\.sql$/),
         ...listDatabaseSteps(setup),

@@ -22,15 +22,19 @@ export const SETTING_FLAGS_USAGE = `  --broker <urls>          the brokers, such
   --database <url>         the role and database to create, such as
                            postgres://metad@db-1/metad; sslmode defaults to
                            verify-full
-  --database-admin <role>  the role with which you run database.sql
+  --database-admin <role>  the role with which you run database.sql; it needs
+                           CREATEROLE and CREATEDB
   --backup <place>         an absolute path, or s3://bucket/prefix
   --jobs-node <name>       the node whose machine runs the backups and
-                           verifications; not for Kubernetes
+                           verifications, and is restored first; mount the
+                           volume there before install.sh; not for Kubernetes
   --backup-max-age <time>  the age limit of backups, or none; 26h in a new set-up
   --founding-guard on|off  found no new cluster beside the tables of another;
                            on in a new set-up
   --ca <file>              the private authorities that signed the certificates
-                           of the brokers, the database and the nodes, or public
+                           of the brokers, the database and the nodes, or public;
+                           they replace the public authorities, and pods get all
+                           private ones in one file
   --broker-ca <file>       the authorities of the brokers alone, or public
   --database-ca <file>     the same for the database
   --https-ca <file>        the same for the nodes

@@ -1,6 +1,7 @@
 /**
  * Finds out whether a change revokes something, which locks out whoever still uses it. The files are compared
  * instead of the operations, so an edit of `secrets.yaml` counts like a step of a rotation.
+ * `metad setup` only changes the folder, so nothing is revoked until the files are installed.
  */
 import { basename } from 'node:path';
 import { UsageError } from '@metad/terminal/errors.js';

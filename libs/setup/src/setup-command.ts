@@ -56,8 +56,10 @@ the change. It contacts no server. See docs/operations/maintenance.md.
                            database-password, field-key, admin-token,
                            prometheus-token, application:<name>, bucket:<name>
   restore --backup <new place> [--from <backup>] [--at <time>]
-                           print the commands that restore the cluster
-  done [<revision>]        record that the printed commands have been run
+                           print the commands that restore the cluster; by
+                           default from the former place, to the latest state
+  done [<revision>]        record that the printed commands have been run, for
+                           all revisions or up to one; this checks nothing
   adopt                    take over a folder of release 0.8, with its secrets
 
 Every operation takes --folder, and all but done take the other flags:
@@ -65,6 +67,40 @@ Every operation takes --folder, and all but done take the other flags:
   --folder <folder>        by default ./setup, or else the current folder
   --overwrite              replace files whose edits the set-up cannot keep
 ${SETTING_FLAGS_USAGE}
+
+Changes
+  Each change of the derived files is a new revision. A refused operation
+  changes nothing, and update finishes an interrupted one with the same secrets.
+  To preview a change, make it in a copy of the folder, and delete that copy.
+  To undo one, make the opposite change; do not go back to an older copy.
+  An application that you remove and add again gets a new password.
+  The folder has only the latest files, so install each step of a rotation
+  before the next. If no broker got the step that added a node-key, the check
+  cannot pass. Then install the nodes' files and revoke anyway; all nodes lose
+  their connection for a moment.
+
+Your own entries in setup.yaml
+  settings, jobSettings    variables of the nodes, and of the backups and
+                           verifications; a node's entry can have both, and an
+                           application's entry can have settings
+  access                   tokens and groups for the nodes' tokens file
+  brokerEntries            users, exports and imports for broker.conf
+  chartValues              values for the chart
+  Your setting prevails over a derived one until a flag changes that, and null
+  removes a derived one. Only the nodes' settings are validated, and not against
+  their data directories.
+
+Edits of derived files
+  The set-up takes over an edit of an environment file, the tokens file,
+  broker.conf, the chart's values, a secret or a certificate. A setting that all
+  nodes have also goes to later nodes. Any other edit stays until the set-up must
+  change that file, which then needs --overwrite. To keep an edit that was made
+  on a machine, copy the file into the node's folder, and run update.
+
+A pending restore
+  Repeat restore to change its flags; it keeps those that you omit. To give it
+  up, run done, which also drops all earlier pending steps, and then update with
+  the former --backup.
 `;
 
 const FLAGS = {

@@ -24,6 +24,9 @@ export type PlacementPlan = readonly (readonly string[])[];
  * 3. gives all nodes equally many replicas, as far as the zones allow;
  * 4. copies few replicas.
  *
+ * A new cluster keeps partitions on the same sets of nodes where it can, so six nodes form two groups of three.
+ * Adding a node does not restore such groups, so a cluster that has grown uses more CPU time per command.
+ *
  * An `unreachable` member keeps its replicas unless the factor is lowered, and gets a new replica
  * only if no other node can take it.
  */

@@ -22,6 +22,7 @@ const isMuchLonger = (ms: number, otherMs: number): boolean =>
  * A node times the statements of its heartbeat. Only the fastest recent one counts, because load and
  * waits for a connection lengthen the others. All nodes decide by the published times, so they agree
  * within one heartbeat. A node that has published none neither hands over work nor receives any.
+ * A near node takes over only while it is in service and not slow, and its replicas are current.
  */
 export class DatabaseDistances {
   private readonly samples: number[] = [];

@@ -2,7 +2,7 @@ import { silentTicksMin, type GroupStatus } from './queue-group/group-status.js'
 
 /**
  * A link's score rises by this much in each tick in which it fails, and falls by one in each tick
- * in which it works. A link that keeps breaking is therefore cut too.
+ * in which it works. A link that fails more than a quarter of the time is therefore cut too.
  */
 const failureScore = 3;
 /**

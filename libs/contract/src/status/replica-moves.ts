@@ -1,5 +1,17 @@
 import type { PartitionView, ReplicaMoveView } from './views.js';
 
+/**
+ * The steps of a move, which changes one replica of a partition at a time:
+ *
+ * - `planned`: The move has not started.
+ * - `catching up`: The new replica receives the records and the recent log. It does not vote yet.
+ * - `changing voters`: The new replica becomes a voter. The old one stops voting, but keeps following the log.
+ * - `copying history`: The new replica copies the base and the archive, until it has all history that any replica has.
+ * - `settling`: The old replica has left the Raft group, and the leader records the result in partition 0. The old
+ *   replica is deleted afterwards, or when its node returns.
+ * - `no leader`: The move continues when the partition has a leader again.
+ * - `awaiting replacement`: The partition has one replica too few until a replaced member has joined again.
+ */
 const STEP_NAMES: Readonly<Record<NonNullable<ReplicaMoveView['step']>, string>> = {
   planned: 'planned',
   'no-leader': 'no leader',

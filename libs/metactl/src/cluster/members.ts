@@ -36,7 +36,10 @@ type MemberChange = 'joining' | 'leaving' | 'replacing';
 const list = async (session: MetactlSession): Promise<readonly MemberRow[]> =>
   (await session.admin('_any', 'member', 'list')).items as readonly MemberRow[];
 
-/** Lists the cluster members and the nodes that have asked to join. */
+/**
+ * Lists the cluster members and the nodes that have asked to join. With a replication factor, the column
+ * PARTITIONS counts a member's complete replicas, without partition 0.
+ */
 export const listMembers = subcommandWithRequestTimeout({}, async (session) => {
   const [rows, { nodes }] = await Promise.all([list(session), fetchClusterOverview(session)]);
   const behind = (node: string): unknown => nodes.find((one) => one['node'] === node)?.['lag'];

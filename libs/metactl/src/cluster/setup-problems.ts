@@ -1,4 +1,10 @@
-/** Compares the revisions that the members report with each other's files, and with the folder of a set-up. */
+/**
+ * Compares the revisions that the members report with each other's files, and with the folder of a set-up.
+ *
+ * A node's revision is the last one that changed that node's files, so a change that concerns only the broker leaves
+ * no node behind. The check does not see the brokers' files, the services, Prometheus, `jobs.conf` or the systemd
+ * units. On Kubernetes, a revision covers the Secrets but not the chart's values.
+ */
 import type { RevisionReport } from '@metad/settings/revision-stamp.js';
 import type { Revisions } from '@metad/setup/revisions.js';
 
@@ -41,7 +47,7 @@ function findMemberProblem(
   if (installed.number < required)
     return `${node} is behind: it ${uses} and needs revision ${required}, so install its files`;
   if (differing.length > 0)
-    return `on ${node}, these files are unreadable or differ from revision ${installed.number}: ${differing.join(', ')}`;
+    return `on ${node}, these files are unreadable or differ from revision ${installed.number}: ${differing.join(', ')}; move any edit into the set-up, or install the node's files with --replace`;
   if (needs !== null)
     return `${node} is behind: it ${uses} and its files have ${used?.number === installed.number ? 'changed' : `revision ${installed.number}`}, so ${needs} it`;
   if (folder !== null && numbers === undefined && upTo === undefined)

@@ -17,7 +17,7 @@ type Store = Pick<RecordStore, 'shareOf' | 'bytes'>;
 /**
  * Keeps one namespace from filling a node's memory. A namespace without its own quota may not grow
  * once its records use more memory than the node still has free. The limit does not apply if no
- * other namespace has records.
+ * other namespace has records. With a replication factor, it counts only the records on the leader's node.
  */
 export class NamespaceMemoryLimiter {
   /**

@@ -73,6 +73,8 @@ class Peer {
  * 2. A node grants leases for a group only after those that it granted for earlier groups have run
  *    out or were given up.
  *
+ * A lease lasts for 1 second, or for `METAD_ELECTION_MS` if that is longer.
+ *
  * Any two majorities share a node, so a lease for one group excludes the leases for all others. A
  * lease also proves that no later group has had a subscription yet, so it covers the requests that
  * arrived while the node had none.
