@@ -25,7 +25,8 @@ import { openTestDatabase } from '../../fixtures/test-database.js';
 // and the database's URL differ.
 
 const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
-const DEPLOY = 'docs/operations/production.md';
+const DEPLOY = 'docs/operations/deploy.md';
+const KUBERNETES = 'deploy/kubernetes/README.md';
 const projects = mkdtempSync(join(tmpdir(), 'metad-reader-'));
 
 let folder: string;
@@ -190,7 +191,7 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
   it("runs on the chart with the manual's commands, and its jobs then succeed", async () => {
     const port = await testPort();
     await sh(
-      commandOf(DEPLOY, 'metad init setup --kubernetes').replace(
+      commandOf(KUBERNETES, 'metad init setup --kubernetes').replace(
         'nats-1:4222',
         `127.0.0.1:${port}`,
       ),
@@ -198,10 +199,10 @@ describeWith(missingNatsServer() ?? missingProgram('helm'), 'the README', () => 
     await startBroker(port, `${tlsSettings()}\ninclude setup/broker.conf`);
     const template = `template metad '${repository}/deploy/helm/metad'`;
     const { stdout } = await sh(
-      commandOf(DEPLOY, 'helm install').replace(/install metad \S+/, template),
+      commandOf(KUBERNETES, 'helm install').replace(/install metad \S+/, template),
     );
     const secrets = readSecrets(
-      join(folder, commandOf(DEPLOY, 'kubectl create --').split(' ').at(-1)),
+      join(folder, commandOf(KUBERNETES, 'kubectl create --').split(' ').at(-1)),
     );
     const pods = new LocalPods(folder, manifestsIn(stdout), secrets);
     await startNodes(pods.nodes(), { DATABASE_URL, DATABASE_URL_FILE: '' });

@@ -19,6 +19,14 @@ import { commandsOf, Page } from '../production/page.js';
 /** The manual's page for Kubernetes. */
 export const page = Page.read('deploy/kubernetes/README.md');
 
+/** Up to release 0.11, the installation is on the page about deployments. */
+function readInstallation(root: string): string[][] {
+  const ofRoot = Page.read('deploy/kubernetes/README.md', root);
+  return ofRoot.text.includes('\n## Installing\n')
+    ? ofRoot.blocks('Installing')
+    : Page.read('docs/operations/deploy.md', root).blocks('Kubernetes');
+}
+
 type Commands = string | readonly string[];
 
 /** Kubernetes with a broker and a database, and the shell of an operator who has the manual's variables. */
@@ -59,7 +67,7 @@ export class Platform {
 
   /** Follows the manual of a source tree up to `helm install`, and returns that command. */
   async prepare(root = repository): Promise<string> {
-    const [init, creations] = Page.read('docs/operations/production.md', root).blocks('Kubernetes');
+    const [init, creations] = readInstallation(root);
     this.useRelease(root);
     writeFileSync(this.pathOf('ca.crt'), this.authority.cert);
     this.issueCertificate();
