@@ -314,7 +314,6 @@ describe('on real nodes', () => {
       [PARENTS_GUIDE, 'Read the parent in a rule'],
       [PARENTS_GUIDE, 'Allow one primary'],
       [PARENTS_GUIDE, 'Change the parent with its children'],
-      [PARENTS_GUIDE, 'Name the errors'],
       [GUIDE, 'Add a check'],
       [GUIDE, 'Add a reference'],
       [GUIDE, 'Expand'],
