@@ -9,7 +9,7 @@ import { RoutingTableModel } from './routing-table.model.js';
 import { ServiceInstanceModel } from './service-instance.model.js';
 import { ShardMapModel } from './shard-map.model.js';
 
-// For a longer run, use `METAD_PROPERTY_RUNS=10000 npx jest test/property`.
+// For a longer run, use `METAD_TEST_ALL=1 METAD_PROPERTY_RUNS=10000 npx jest test/property`.
 const runs = dueRuns(Number(process.env['METAD_PROPERTY_RUNS'] ?? 4_000));
 
 const MODELS: Readonly<Record<string, () => KindModel>> = {
