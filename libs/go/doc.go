@@ -24,5 +24,5 @@
 //
 // # Releases
 //
-// The package needs nodes of metad 0.10 or later, at feature level 10 or higher.
+// The package needs nodes of metad 0.11 or later, at feature level 11 or higher.
 package metad

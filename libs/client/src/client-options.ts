@@ -23,8 +23,6 @@ export interface ClientOptions<
    * to an arbitrary node, which forwards them.
    */
   readonly kinds?: readonly Kind[];
-  /** Has no effect, because every client rejects an undefined property in a condition or filter. */
-  readonly strict?: boolean;
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
   readonly subjectPrefix?: string;
   /**

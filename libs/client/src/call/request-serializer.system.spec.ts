@@ -40,13 +40,6 @@ describe('an undefined condition', () => {
     );
   });
 
-  it.each([true, false])('is rejected with the former option strict: %s', async (strict) => {
-    const client = await memory.client({ namespace: 'prod', strict });
-    const deletion = client.command('ReleaseResource', key, { expect: { version: undefined } });
-    await expect(deletion).rejects.toMatchObject(invalid('expect.version is undefined'));
-    expect(await client.find('GetResource', key)).not.toBeNull();
-  });
-
   it("does not occur in the client's own calls", async () => {
     const lock = await metad.lock('job', { ttlMs: undefined, owner: undefined });
     await metad.register({

@@ -50,7 +50,6 @@ export const checks = {
   handler: isFunction,
   ttlMs: optional(integer(MIN_TTL_MS, MAX_TTL_MS)),
   owner: optional(text(ownerLabelBytesMax)),
-  waitOnClose: optional(boolean),
   signal: optional((value) => (value instanceof AbortSignal ? null : 'must be an AbortSignal')),
   onError: optional(isFunction),
 };

@@ -10,7 +10,7 @@ import { lockKeyOf, type TryLockOptions } from './lock.js';
 import { LockWatch, recheckMs } from './lock-watch.js';
 import { clientClosedError } from './open-handles.js';
 
-export interface ElectionOptions extends Omit<TryLockOptions, 'waitOnClose'> {
+export interface ElectionOptions extends TryLockOptions {
   /**
    * Called with an error that the handler throws, or that keeps the candidate from competing. By
    * default, the client passes the error to `process.emitWarning`.

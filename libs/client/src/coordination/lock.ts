@@ -19,8 +19,6 @@ export interface TryLockOptions {
    * each acquisition. Default: the host name and the process id.
    */
   readonly owner?: string | undefined;
-  /** Has no effect, because `client.close()` always waits for the release of a lock. */
-  readonly waitOnClose?: boolean | undefined;
 }
 
 export interface LockOptions extends TryLockOptions {
@@ -59,9 +57,9 @@ export async function lock(
   name: string,
   options: LockOptions,
 ): Promise<Lock & Fenced> {
-  const { ttlMs, owner, waitOnClose, signal } = checks;
+  const { ttlMs, owner, signal } = checks;
   checkArgument('lock', 'name', name, checks.lockName);
-  checkOptions('lock', options, { ttlMs, owner, waitOnClose, signal });
+  checkOptions('lock', options, { ttlMs, owner, signal });
   return (await openLock(context, name, options, acquire)) as Lock & Fenced;
 }
 
@@ -70,9 +68,9 @@ export async function tryLock(
   name: string,
   options: TryLockOptions,
 ): Promise<(Lock & Fenced) | null> {
-  const { ttlMs, owner, waitOnClose } = checks;
+  const { ttlMs, owner } = checks;
   checkArgument('tryLock', 'name', name, checks.lockName);
-  checkOptions('tryLock', options, { ttlMs, owner, waitOnClose });
+  checkOptions('tryLock', options, { ttlMs, owner });
   return openLock(context, name, options, tryClaim);
 }
 

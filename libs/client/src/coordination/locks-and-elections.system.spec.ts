@@ -316,7 +316,6 @@ describe('an acquisition', () => {
     ['job', { ttlMs: '500' }, 'ttlMs must be an integer'],
     ['job', { ttl: 500 }, 'ttl is not an option'],
     ['job', { owner: 'a\n' }, 'owner must not contain control characters'],
-    ['job', { waitOnClose: 1 }, 'waitOnClose must be a boolean'],
     ['job', { signal: {} }, 'signal must be an AbortSignal'],
   ])('rejects bad input before sending anything (%#)', async (name, options, message) => {
     const { client, sent } = await connect();

@@ -13,16 +13,10 @@ export type {
   ReadModelRepository,
   ReadModelStatus,
   ReadModelWaitOptions,
-  ReadModelHandle as ResumableReadModelHandle,
 } from './read-model-handle.js';
 export type { ReadModelGap } from '@metad/contract';
 export type { MetadataReadModelOptions } from './read-model-registry.js';
 export { ReadModel } from './read-model.decorator.js';
-export type {
-  Erasure,
-  Erasure as NamespacedErasure,
-  ReadModelHandler,
-  ReadModelOptions,
-} from './read-model.decorator.js';
+export type { Erasure, ReadModelHandler, ReadModelOptions } from './read-model.decorator.js';
 export { ReadModels } from './read-models.js';
 export type { EntityType, RowDifference, Tables } from './tables/index.js';

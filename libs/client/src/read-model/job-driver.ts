@@ -93,10 +93,7 @@ export class JobDriver {
       case 'note-defaults':
         return store.update(['model', 'live'], ({ model, live }) =>
           model.job === null && live.generation === state.live.generation
-            ? {
-                model: { ...model, rebuiltFor: step.hashes },
-                live: { ...live, hasOldDefaults: true },
-              }
+            ? { live: { ...live, hasOldDefaults: true } }
             : {},
         );
       case 'start':

@@ -42,7 +42,7 @@ export type JobStep =
   /** A restore has lost none of the live tables' events, so they continue, and any job ends. */
   | { readonly type: 'continue'; readonly plan: Continuation }
   /** The defaults of the kinds have changed, which makes a rebuild necessary. */
-  | { readonly type: 'note-defaults'; readonly hashes: DefaultsReply['hashes'] }
+  | { readonly type: 'note-defaults' }
   /** The model needs a rebuild that nobody has requested. */
   | { readonly type: 'start'; readonly cause: JobCause }
   /** Two rows conflict, which a new snapshot may resolve. */
@@ -117,7 +117,7 @@ function findStepWithoutJob(state: ModelState, { defaults }: ClusterFacts): JobS
   // The necessary job has halted, and only an operator starts another.
   if (findJobCause(state.live) !== null) return NONE;
   if (defaults !== undefined && haveDefaultsChanged(state, defaults))
-    return { type: 'note-defaults', hashes: defaults.hashes };
+    return { type: 'note-defaults' };
   return findConflictStep(state) ?? NONE;
 }
 

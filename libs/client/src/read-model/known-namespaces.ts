@@ -22,7 +22,7 @@ const TABLE = 'metad_namespaces';
 export const tracksNamespaces = ({ home, needs }: ModelIdentity): boolean =>
   home !== undefined && needs === 'history';
 
-/** A receipt has the form of a name, because release 0.10 asks the cluster about every row. */
+/** A receipt is stored among the namespaces, and has the form of a name. */
 const receiptOf = (namespace: string, partition: string, index: number): string =>
   `erased-${createHash('sha256').update(`${namespace} ${partition} ${index}`).digest('hex').slice(0, 32)}`;
 

@@ -50,7 +50,7 @@ export interface ModelRow extends ModelIdentity {
   readonly conflictKey?: string;
   /** The keys of the parked conflicts that there were at that time. They start no further rebuild either. */
   readonly parkedConflictKeys?: readonly string[];
-  /** The defaults that last caused a rebuild. They stand in if an instance of 0.9 has applied that rebuild. */
+  /** Releases 0.10 and 0.11 stored these defaults, which stand in if the live tables have none recorded. */
   readonly rebuiltFor?: KindDefaults['hashes'];
 }
 
@@ -83,7 +83,7 @@ export type JobOutcome = { readonly jobId: string; readonly type: Job['type'] } 
 
 /** What a set of tables has received from the log. Idle entries move the checkpoint, but not these indexes. */
 export interface Received {
-  /** An instance of 0.9 moves the checkpoint without this record, which is true only with this checkpoint. */
+  /** The record is true only with this checkpoint. A row that release 0.9 has stored may have another. */
   readonly checkpoint: string | null;
   /** By partition, the index of the last event, erasure or base. */
   readonly indexes: Readonly<Record<string, number>>;
@@ -132,7 +132,7 @@ export interface FeedRow {
   readonly lastEvents: Readonly<Record<string, string>>;
   /** The latest horizon at which a partition's events began, or null if the whole log was read. */
   readonly horizon: string | null;
-  /** The position of the latest erasure that the tables have received. An instance of 0.9 omits it. */
+  /** The position of the latest erasure that the tables have received. Release 0.9 did not store it. */
   readonly lastErasure?: string | undefined;
   /** Read it with `receivedBy`. */
   readonly received?: Received;
@@ -157,7 +157,7 @@ export interface FeedRow {
   /** True if the snapshot or the base had any record. */
   readonly hasBaseRecords: boolean;
   readonly handled: number;
-  /** Where the snapshot or the base ended, and how many records it had. An instance of 0.9 omits it. */
+  /** Where the snapshot or the base ended, and how many records it had. Release 0.9 did not store it. */
   readonly start?: { readonly position: string; readonly records: number } | undefined;
   readonly skippedEntries: number;
   readonly firstSkipped: readonly ReadModelError[];

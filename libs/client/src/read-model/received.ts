@@ -7,7 +7,7 @@ import { indexOf, partitionOf } from './positions.js';
 const indexesOf = (position: string | null): Record<string, number> =>
   position === null ? {} : Object.fromEntries(parseLogPosition(position).indexes);
 
-/** If an instance of 0.9 has moved the checkpoint, any entry up to it may have had an event or an erasure. */
+/** If release 0.9 has stored the checkpoint, any entry up to it may have had an event or an erasure. */
 export function receivedBy(row: FeedRow): Received {
   const { received, checkpoint } = row;
   if (received?.checkpoint === checkpoint) return received;

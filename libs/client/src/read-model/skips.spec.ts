@@ -30,7 +30,7 @@ describe('a skip', () => {
     expect(skipped(skipKeyOf(change('d', 'third')))).toEqual([false, false]);
   });
 
-  it('is found by release 0.9 only if its entry has no other command', () => {
+  it('has the key of its entry only if the entry has no other command', () => {
     expect(failureKeyOf(a, [[a, b]])).toBe(skipKeyOf(a));
     expect(failureKeyOf(a, entry)).not.toBe(skipKeyOf(a));
   });

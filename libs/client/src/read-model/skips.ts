@@ -9,7 +9,7 @@ import type { ReadModelOptions } from './read-model.decorator.js';
 /** The messages of one command, which a model receives together or not at all. */
 export type Command = readonly RecordMessage[];
 
-/** Release 0.9 passes the whole entry if it finds a key, so it must not find that of one command. */
+/** Marks the stored key of one command in an entry that has several. */
 const COMMAND_SUFFIX = ':command';
 
 /** An event without a command, such as an expiry, stands alone. */
@@ -34,7 +34,7 @@ export const failureKeyOf = (
     ? skipKeyOf(message) + (entry.length > 1 ? COMMAND_SUFFIX : '')
     : namespacedSkipKeyOf(message);
 
-/** A key without the suffix allows every failing command of its entry to be passed, as it did in release 0.9. */
+/** A key without the suffix covers its whole entry. Release 0.9 stored only such keys. */
 export const isSkipped = (
   skips: readonly string[],
   command: Command,

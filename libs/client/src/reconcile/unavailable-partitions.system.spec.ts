@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { invalidFieldError } from '@metad/contract';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { eventually } from '../../../../test/fixtures/eventually.js';
 import { MetadClient } from '../index.js';
@@ -19,8 +18,6 @@ let backEnd: MetadClient;
 let watchClock: ManualClock;
 /** The bodies of the client's requests on watch subjects. */
 let requests: any[];
-/** Returns the error with which a node of release 0.10 would reject a request, if it receives it. */
-let rejectionOf: (request) => Error | false;
 let calls: string[];
 let errors: any[];
 let gates: (() => void)[];
@@ -60,9 +57,7 @@ async function connect(options = {}) {
   connection.publish = (subject, payload, publishOptions) => {
     const request = subject.includes('.watch._all') && JSON.parse(String(payload));
     if (request) requests.push(request);
-    const rejection: any = request && rejectionOf(request);
-    if (rejection) publish(publishOptions.reply, JSON.stringify(rejection.toBody()));
-    else publish(subject, payload, publishOptions);
+    publish(subject, payload, publishOptions);
   };
   // The time of the watches stands still, so that none of them counts as silent.
   const forWatches = { now: () => 0, monotonic: () => 0, after: watchClock.after.bind(watchClock) };
@@ -73,7 +68,7 @@ async function connect(options = {}) {
 beforeEach(async () => {
   memory = new MemoryMetad({ kinds, partitions: 3, gathered });
   fleet = await memory.client('fleet');
-  [requests, calls, errors, gates, rejectionOf] = [[], [], [], [], () => false];
+  [requests, calls, errors, gates] = [[], [], [], []];
   watchClock = new ManualClock();
   // A write to the lost partition must not end by its timeout.
   await connect({ timeoutMs: 600_000 });
@@ -147,22 +142,6 @@ describe('a reconciler over all namespaces that starts while a partition is lost
     gates.pop()();
     await closing;
     expect(await fleet.leader('provision')).toBeNull();
-  });
-
-  it('waits while the nodes reject probes and omissions, as those of release 0.10 do', async () => {
-    const rejecting = (field) => (request) =>
-      field in request && invalidFieldError(field, 'is not a known field');
-    rejectionOf = rejecting('probe');
-    start();
-    await probeUntil('three probes are rejected', () => probes() >= 3);
-    expect([calls, errors]).toEqual([[], []]);
-
-    rejectionOf = rejecting('without');
-    await probeUntil('three watches are rejected', () => opened().at(-3).without);
-    expect([calls, errors.length]).toEqual([[], 1]);
-
-    rejectionOf = () => false;
-    await probeUntil('acme is reconciled', () => isDone('acme'));
   });
 
   it('probes on the subject of its kind if it may use no other', async () => {

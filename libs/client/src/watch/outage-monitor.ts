@@ -41,7 +41,7 @@ export class OutageMonitor {
     }
   }
 
-  /** Returns null if no node answers, or if the node is of release 0.10 and rejects the request. */
+  /** Returns null if the probe fails, for example because no node answers. */
   private async probe(): Promise<Outage | null> {
     try {
       return Outage.from((await this.dependencies.send({ probe: true })) as ProbeReply);

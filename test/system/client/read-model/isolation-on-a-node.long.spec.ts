@@ -1,26 +1,14 @@
-// An operator finds the parked customers of a read model on a real node, and instances of release 0.10 meet them.
-import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+// An operator finds the parked customers of a read model on a real node.
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { OpenApiValidator } from '../../../../src/http/openapi/testing/openapi-validator.js';
 import { expectMetactl } from '../../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { describeWith, missingPostgres } from '../../../fixtures/needs.js';
-import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
-import {
-  buildRelease,
-  buildTimeoutMs,
-  missingHistory,
-  releaseNamed,
-  type Build,
-} from '../../../fixtures/releases.js';
 import { untilState, useModelRig } from './model-rig.js';
 import { assign, trailsOf, untilParked, usageModel } from './usage-model.js';
 
-const { commit } = releaseNamed('0.10');
 const rig = useModelRig();
-const released: ProcessUnderTest[] = [];
-let release: Build;
 let cluster: TestCluster;
 
 async function start(namespace: string, options = {}) {
@@ -30,58 +18,16 @@ async function start(namespace: string, options = {}) {
   return usage;
 }
 
-function startReleased(settings = {}): ProcessUnderTest {
-  const { url: NATS_URL, prefix: PREFIX } = cluster.broker;
-  const env = { NATS_URL, PREFIX, DATABASE_URL: rig.url(), OVER: '_all', ...settings };
-  const program = join(import.meta.dirname, 'released-instance.mjs');
-  released.push(new ProcessUnderTest(program, [release.root], env));
-  return released.at(-1);
-}
-
-describeWith(missingHistory(commit) ?? missingPostgres(), 'parked events', () => {
+describeWith(missingPostgres(), 'parked events', () => {
   beforeAll(async () => {
-    release = await buildRelease(commit);
     cluster = await TestCluster.start({ database: true });
-  }, buildTimeoutMs);
-  afterEach(() => Promise.all(released.splice(0).map((instance) => instance.kill())));
-  afterAll(() => cluster?.close());
-
-  it('are neither overtaken nor confirmed by an instance of release 0.10', async () => {
-    const frozen = startReleased();
-    await frozen.says(/^ready$/m);
-    const first = await start('prod');
-    const parkedAt = await assign(cluster.client, 'acme@bad');
-    await eventually('the new instance has declined to park', async () => {
-      const { lastError } = await first.status();
-      return lastError.message.includes('an instance without the option isolate is running');
-    });
-    expect(await first.status()).not.toHaveProperty('parked');
-
-    // The lease of the frozen instance expires.
-    frozen.signal('SIGSTOP');
-    await untilParked(first, { acme: 1 });
-    await rig.stop(first);
-    const last = await assign(cluster.client, 'acme@1');
-    frozen.signal('SIGCONT');
-    const later = startReleased({ POSITION: parkedAt });
-    await frozen.says(/read model usage failed.*is not of the form/);
-    expect((await later.says(/^waitFor: (.*)$/m))[1]).toBe('DEADLINE_EXCEEDED');
-    expect(await rig.sql('SELECT FROM usage_v1.usage')).toEqual([]);
-
-    const mended = await start('prod', { hooks: { isMended: true } });
-    await mended.waitFor(last);
-    expect(await trailsOf(mended)).toEqual(['acme: bad 1']);
-    await rig.stop(mended);
-    await later.says(/^ready$/m);
-    await assign(cluster.client, 'acme@2');
-    await eventually('the released instances go on', async () => {
-      return (await rig.sql('SELECT trail FROM usage_v1.usage'))[0].trail === 'bad 1 2';
-    });
   });
+  afterAll(() => cluster?.close());
 
   it('are shown to an operator, who skips them and drops their version', async () => {
     const metactl = (line: string) => expectMetactl(cluster, `read-model ${line} -n fleet`);
     const http = cluster.httpOf('n1');
+    await assign(cluster.client, 'acme@bad', 'acme@1', 'acme@2');
     await assign(cluster.client, 'globex@bad', 'globex@1', 'hooli@1');
     const usage = await start('fleet');
     await untilParked(usage, { acme: 3, globex: 2 });

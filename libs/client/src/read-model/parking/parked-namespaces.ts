@@ -15,8 +15,8 @@ import type { ReadModelError, ReadModelParkedNamespace } from '../read-model-han
 const slowRetryFactor = 20;
 
 /**
- * Precedes the stored checkpoint while the row has parked namespaces. Release 0.10 cannot parse such a
- * checkpoint, so its instances neither advance the tables past the parked events nor confirm them.
+ * Precedes the stored checkpoint while the row has parked namespaces. Code that knows nothing of parked
+ * events cannot parse such a checkpoint, so it does not take the tables for complete.
  */
 const CHECKPOINT_PREFIX = 'parked:';
 
