@@ -1,9 +1,9 @@
 import { setTimeout as after } from 'node:timers/promises';
 import {
   JOB_CANCELLED_ERROR,
-  MetadError,
   type ReadModelFailedEntry,
   type ReadModelGap,
+  type MetadError,
 } from '@metad/contract';
 import {
   findMissedErasures,

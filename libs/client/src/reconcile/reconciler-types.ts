@@ -103,11 +103,7 @@ export interface ReconcilerOptions<
 }
 
 /** `ReconcileContext` with any type of client. */
-export interface CallContext<
-  Client = unknown,
-  Cached = KindReference,
-  K extends KindDeclaration = KindDeclaration,
-> {
+export interface CallContext<Cached = KindReference, K extends KindDeclaration = KindDeclaration> {
   /** Aborts when the leadership ends, the reconciler is closed, or `timeoutMs` has passed. */
   readonly signal: AbortSignal;
   /** A number that is higher than the fence of every earlier leader. */
@@ -118,8 +114,7 @@ export interface CallContext<
   readonly unchanged: CheckStep;
   /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
-  /** The reconciler's client, in the namespace of the call's record. */
-  readonly client: Client;
+  readonly client: unknown;
 }
 
 export interface ReconcileResult<Kind = string, K extends KindDeclaration = KindDeclaration> {
