@@ -181,7 +181,7 @@ describe('a node that was stalled while a kind changed', () => {
   async function begin(): Promise<void> {
     const disks = Object.fromEntries(cluster.names.map((name) => [name, name]));
     const about = { clusterId: 'c', incarnation: 'i', began: { disks, partitions: 1 } };
-    const command: SystemCommand = { type: 'InitCluster', ...about, featureLevel: 10 };
+    const command: SystemCommand = { type: 'InitCluster', ...about, featureLevel: 11 };
     const entry = encodeJsonLogEntry('system', createLogEntryHeaderFields(time.clock, 10), command);
     const { consensus } = of(await cluster.leader(SYSTEM_PARTITION));
     await cluster.until(consensus.propose(SYSTEM_PARTITION, entry));

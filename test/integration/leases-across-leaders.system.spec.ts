@@ -17,7 +17,7 @@ const p1 = asPartitionId(1);
 const db1 = { tenantId: 'acme', resourceId: 'db-1' };
 const nobody = (): void => undefined;
 const logger = { debug: nobody } as unknown as Logger;
-const clusterState = { featureLevel: 10, began: { partitions: 1 } } as never;
+const clusterState = { featureLevel: 11, began: { partitions: 1 } } as never;
 
 describe('a lease in a cluster of three nodes', () => {
   let cluster: RaftCluster;

@@ -20,7 +20,7 @@ const declare = (fields) => ({
 const put = (body) => ({ command: 'PutMemo', data: { name: 'a', body } });
 const remove = { command: 'DeleteMemo', data: { name: 'a' } };
 const get = { command: 'get', data: { kind: 'memo', id: 'a' } };
-const directory = { known: true, cluster: () => ({ featureLevel: 10 }) };
+const directory = { known: true, cluster: () => ({ featureLevel: 11 }) };
 const logger = { debug: () => undefined, warn: () => undefined };
 
 let log, clock, driver;

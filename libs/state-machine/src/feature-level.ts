@@ -31,6 +31,7 @@ export const FEATURE_LEVELS: FeatureLevels = [
   'watches that name several kinds, start at the base or report erasures, and registered read models',
   'declared commands, the origins of changes, ordered commands across partitions, long series of ordered commands with their own ids, remembered first defaults, erasures that concern only read models, read models over all namespaces, failures of backups that outlast a restart, and restores that record what read models need to continue',
   'events of declared commands that change no field, former and retired events, computed fields that no write overrides and that follow a changed expression, fields with moves that cannot be removed, checks that bind secrets, TypeScript rules that obey their declaration, rewrites that keep the expiry, cascades with referring descendants and correlation ids, causes of failed expressions, the upgrade of a cluster whose writes are paused, conditions on parents, includes, unique with where, declared errors, and transactions of 1,000 steps',
+  'no new rules',
 ];
 
 /** Creates the error for a request that uses a feature above the cluster's active level. */

@@ -37,7 +37,7 @@ export interface NodeVersionReport {
   readonly version: string;
   /** The highest feature level that the node's binary supports. */
   readonly knownLevel: number;
-  /** The lowest feature level at which the node's binary serves. Releases up to 0.10 omit it. */
+  /** The lowest feature level at which the node's binary serves. Releases up to 0.10 omit it, and `LevelFloor` waits for them. */
   readonly lowestLevel?: number;
   /** The cluster's active feature level as the node knows it, or null until the node has joined. */
   readonly featureLevel: number | null;

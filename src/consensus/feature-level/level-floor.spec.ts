@@ -11,7 +11,8 @@ import { LevelFloor } from './level-floor.js';
 const disks = { n1: 'd1', n2: 'd2', n3: 'd3' };
 const stampAt = (level) => ({ time: 1_000, monotonic: 0, level });
 const earlier = (knownLevel, featureLevel) => ({ version: '0.1.0', knownLevel, featureLevel });
-const current = (featureLevel) => ({ knownLevel: 11, lowestLevel: 10, featureLevel });
+const previous = (featureLevel) => ({ knownLevel: 11, lowestLevel: 10, featureLevel });
+const current = (featureLevel) => ({ knownLevel: 12, lowestLevel: 11, featureLevel });
 
 /** Creates the node n1, whose partition 0 commits every proposal at once. */
 function createNode(featureLevel, reports = {}) {
@@ -36,7 +37,7 @@ function createNode(featureLevel, reports = {}) {
     monotonic: () => 0,
     after: (_ms, run) => (timers.add(run), () => timers.delete(run)),
   };
-  const nodeInfo = { node: 'n1', version: '0.11.0', waitingReason: undefined };
+  const nodeInfo = { node: 'n1', version: '0.12.0', waitingReason: undefined };
   const warnings = [];
   const floor = new LevelFloor(
     consensus,
@@ -72,7 +73,7 @@ describe('before Raft starts', () => {
     const { wait, nodeInfo, warnings, runRound } = await startWaiting(reports);
     await runRound();
     expect(wait.isOver).toBe(false);
-    expect(nodeInfo.waitingReason).toMatch(/runs on n2, n3 below feature level 10.* stop all/);
+    expect(nodeInfo.waitingReason).toMatch(/runs on n2, n3 below feature level 11.* stop all/);
     expect(warnings).toHaveLength(1);
     Object.assign(reports, { n2: null, n3: current(null) });
     await runRound();
@@ -80,20 +81,27 @@ describe('before Raft starts', () => {
     expect(nodeInfo.waitingReason).toBeUndefined();
   });
 
+  it('names the raise as the step if the earlier release supports the level', async () => {
+    const { nodeInfo } = await startWaiting({ n2: previous(10) }, 10);
+    expect(nodeInfo.waitingReason).toMatch(/runs on n2 below .*cluster level --raise.*some writes/);
+    expect(nodeInfo.waitingReason).not.toContain('stop all');
+  });
+
   it.each([
-    ['release 0.10 at level 9', { n2: earlier(10, 9) }, false],
-    ['release 0.9 that is starting', { n2: earlier(9, null) }, false],
-    ['release 0.10 that is starting', { n2: earlier(10, null) }, true],
-    ['release 0.10 at level 10', { n2: earlier(10, 10) }, true],
+    ['release 0.10 at level 10', { n2: earlier(10, 10) }, false],
+    ['release 0.10 that is starting', { n2: earlier(10, null) }, false],
+    ['release 0.11 at level 10', { n2: previous(10) }, false],
+    ['release 0.11 that is starting', { n2: previous(null) }, true],
+    ['release 0.11 at level 11', { n2: previous(11) }, true],
     ['this release before the raise', { n2: current(5) }, true],
-    ['a late member of a raised cluster', { n2: earlier(9, 9), n3: current(10) }, true],
+    ['a late member of a raised cluster', { n2: earlier(10, 10), n3: current(11) }, true],
     ['silent members', {}, true],
   ])('decides whether to go on beside %s', async (_, reports, goesOn) => {
     expect((await startWaiting(reports)).wait.isOver).toBe(goesOn);
   });
 
   it('goes on beside a late member if its own log has the raise', async () => {
-    expect((await startWaiting({ n2: earlier(10, 9) }, 10)).wait.isOver).toBe(true);
+    expect((await startWaiting({ n2: previous(10) }, 11)).wait.isOver).toBe(true);
   });
 
   it('ends the wait when the node stops', async () => {
@@ -106,19 +114,19 @@ describe('before Raft starts', () => {
 
 describe('below the lowest served level', () => {
   it('routes no request and proposes no other command', async () => {
-    const { directory, consensus, proposedLevels, lead } = createNode(9);
+    const { directory, consensus, proposedLevels, lead } = createNode(10);
     lead();
     const starting = expect.objectContaining({ code: 'NO_LEADER' });
     expect(directory.known).toBe(false);
     expect(() => directory.cluster()).toThrow(starting);
     expect(() => directory.partitionOf('key', false, 'shop')).toThrow(starting);
-    const pause = consensus.proposeSystem(stampAt(9), { type: 'SetPause', paused: true });
+    const pause = consensus.proposeSystem(stampAt(10), { type: 'SetPause', paused: true });
     await expect(pause).rejects.toEqual(starting);
     expect(proposedLevels).toEqual([]);
   });
 
   it('raises the level once it leads, without the silent members', async () => {
-    const { floor, directory, proposedLevels, timers, lead, runRound } = createNode(2);
+    const { floor, directory, proposedLevels, warnings, timers, lead, runRound } = createNode(2);
     floor.start();
     await runRound();
     expect(proposedLevels).toEqual([]);
@@ -126,7 +134,8 @@ describe('below the lowest served level', () => {
     await runRound();
     await runRound();
     expect(proposedLevels).toEqual([2]);
-    expect(directory.cluster()).toMatchObject({ featureLevel: 10, incarnation: 'i' });
+    expect(directory.cluster()).toMatchObject({ featureLevel: 11, incarnation: 'i' });
+    expect(warnings).toEqual([{ before: 2, featureLevel: 11 }]);
     expect(timers.size).toBe(0);
   });
 
@@ -155,11 +164,11 @@ describe('below the lowest served level', () => {
   });
 });
 
-it('leaves a cluster at level 10 alone', async () => {
-  const { floor, directory, proposedLevels, lead, runRound } = createNode(10);
+it('leaves a cluster at level 11 alone', async () => {
+  const { floor, directory, proposedLevels, lead, runRound } = createNode(11);
   floor.start();
   lead();
   await runRound();
   expect(proposedLevels).toEqual([]);
-  expect(directory.cluster().featureLevel).toBe(10);
+  expect(directory.cluster().featureLevel).toBe(11);
 });

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common';
-import { LEVEL_OF, LOWEST_SERVED_LEVEL, SYSTEM_PARTITION } from '@metad/contract';
+import { LOWEST_SERVED_LEVEL, SYSTEM_PARTITION } from '@metad/contract';
 import { delay, PeriodicTask, type Clock } from '@metad/foundation';
 import { isClusterPaused, type SystemState } from '@metad/state-machine';
 import { LocalNodeInfo } from '../../common/local-node-info.js';
@@ -15,6 +15,7 @@ import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const roundMs = 200;
 const askMs = 1_000;
+const MANUAL = `"Clusters below level ${LOWEST_SERVED_LEVEL}" in docs/operations/upgrading.md`;
 
 /**
  * Brings a cluster whose feature level is below `LOWEST_SERVED_LEVEL` up to that level. Until then
@@ -88,16 +89,17 @@ export class LevelFloor implements BackgroundTask {
 
   private async raise(state: SystemState): Promise<void> {
     const before = state.featureLevel;
-    // A release before `raisesDuringPause` would refuse the raise of a paused cluster, and so diverge.
-    // The entry therefore has a level at which such a release stops instead.
-    const isPaused = isClusterPaused(state);
-    const level = Math.max(LOWEST_SERVED_LEVEL, isPaused ? LEVEL_OF.raisesDuringPause : 0);
-    const stamp = createLogEntryHeaderFields(this.clock, isPaused ? level : before);
+    const level = LOWEST_SERVED_LEVEL;
+    // A pause refuses the raise unless its entry already has the new level. See `isRaiseDuringPause`.
+    const stamp = createLogEntryHeaderFields(this.clock, isClusterPaused(state) ? level : before);
     const knownBy = `metad ${this.nodeInfo.version}`;
     const command = { type: 'RaiseFeatureLevel', level, knownBy } as const;
     const result = await this.consensus.proposeSystem(stamp, command);
     if (result.accepted && result.changed)
-      this.logger.info({ before, featureLevel: level }, 'the feature level was raised');
+      this.logger.warn(
+        { before, featureLevel: level },
+        `the feature level was raised, which changes what some writes do; see ${MANUAL}`,
+      );
   }
 
   /** Returns the reason to wait for the other members, or undefined if there is none. */
@@ -108,10 +110,15 @@ export class LevelFloor implements BackgroundTask {
     if (reports.some((one) => (one?.featureLevel ?? 0) >= LOWEST_SERVED_LEVEL)) return undefined;
     const earlier = others.filter((_, at) => runsBelowServedLevel(reports[at] ?? null));
     if (earlier.length === 0) return undefined;
+    const canRaise = reports.every((one) => one === null || one.knownLevel >= LOWEST_SERVED_LEVEL);
+    const step = canRaise
+      ? 'Start this node with the earlier release, run "metactl cluster level --raise", and upgrade again'
+      : 'To upgrade, make a backup with the earlier release, stop all nodes, and start them with this ' +
+        'release. To go back, start this node with the earlier release';
     return (
       `an earlier release runs on ${earlier.join(', ')} below feature level ${LOWEST_SERVED_LEVEL}, ` +
-      'which this release does not serve. To upgrade, make a backup with the earlier release, stop ' +
-      'all nodes, and start them with this release. To go back, start this node with the earlier release'
+      `which this release does not serve. ${step}. The new level changes what some writes do, so ` +
+      `first read ${MANUAL}`
     );
   }
 

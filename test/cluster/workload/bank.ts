@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordBody } from '@metad/contract';
 import type { Random } from '@metad/foundation';
 import { eventually } from '../process/child.js';
@@ -10,14 +9,11 @@ import { accountKind, TransferWorkload } from './transfer-workload.js';
 import { UniqueWorkload } from './unique-workload.js';
 
 const applyMsMax = 120_000;
-const applyRetryMs = 500;
 
 /** The workloads whose commands concern several records. */
 export class Bank {
   /** The accounts as `finish` read them. */
   finalAccounts: readonly RecordBody[] = [];
-  private isStopped = false;
-  private startingPrimaries: Promise<void> = Promise.resolve();
 
   private constructor(
     readonly client: BankClient,
@@ -32,7 +28,7 @@ export class Bank {
     history: History,
     random: Random,
   ): Promise<Bank> {
-    for (const written of [accountKind, ...LOGINS.kinds]) {
+    for (const written of [accountKind, ...LOGINS.kinds, ...PRIMARIES.kinds]) {
       const apply = (): Promise<object> => administration.ask(0, 'kind', 'apply', { written });
       await eventually(`the kind ${written.kind}`, apply, applyMsMax);
     }
@@ -45,13 +41,11 @@ export class Bank {
     );
     await bank.transfers.start();
     bank.logins.start();
-    bank.startingPrimaries = bank.startPrimaries(administration, urls.length);
+    bank.primaries.start();
     return bank;
   }
 
   async stop(): Promise<void> {
-    this.isStopped = true;
-    await this.startingPrimaries;
     await Promise.all([this.transfers.stop(), this.logins.stop(), this.primaries.stop()]);
   }
 
@@ -62,18 +56,5 @@ export class Bank {
       this.logins.takeAll(),
       this.primaries.takeAll(),
     ]);
-  }
-
-  /** Applies the kinds during the faults, through one node after another, as soon as the feature level allows them. */
-  private async startPrimaries(administration: Administration, nodes: number): Promise<void> {
-    for (let attempt = 0; !this.isStopped; attempt += 1) {
-      try {
-        for (const written of PRIMARIES.kinds)
-          await administration.ask(attempt % nodes, 'kind', 'apply', { written });
-        return this.primaries.start();
-      } catch {
-        await sleep(applyRetryMs);
-      }
-    }
   }
 }

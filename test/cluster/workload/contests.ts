@@ -26,7 +26,7 @@ export const LOGINS: Contest = {
   get: (_login, id) => ({ command: 'get', data: { kind: 'customer', id } }),
 };
 
-/** The servers of a vault race to be its one primary, beside two standbys. The kinds need feature level 11. */
+/** The servers of a vault race to be its one primary, beside two standbys. */
 export const PRIMARIES: Contest = {
   name: 'primary',
   kinds: [
