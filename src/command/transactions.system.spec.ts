@@ -583,11 +583,9 @@ describe('a change of a unique value', () => {
     ]);
   });
 
-  it('may be in step 1,000 of one partition, from feature level 11', async () => {
-    const { send, shared } = createTransactingNodes();
+  it('may be in step 1,000 of one partition', async () => {
+    const { send } = createTransactingNodes();
     const long = transaction(...times(999, (at) => put(`m${at}-2`)), putUser('ann-2', 'a'));
-    expect(await send(long)).toMatchObject({ details: { limit: 'batchCommandsMax', max: 128 } });
-    shared.featureLevel = 11;
     await send(putUser('bob-3', 'a'));
     expect(await send(long)).toMatchObject({ details: { rule: 'unique', at: 999 } });
     await send({ command: 'DeleteUser', data: { name: 'bob-3' } });

@@ -186,7 +186,6 @@ function createCluster() {
     };
   return {
     state,
-    shared: nodes.shared,
     command,
     apply: withFile(applyDocuments),
     diff: withFile(diffDocuments),
@@ -335,19 +334,23 @@ describe('a cycle', () => {
   const ring = (count, shift) =>
     range(count).map((n) => guest('h-2', `g${n}`, (n + shift) % count, { port: n }));
 
+  async function createRing(count) {
+    const cluster = createCluster();
+    await cluster.apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
+    await cluster.command('Batch', { commands: ring(count, 0).slice(1).map(put) });
+    return { ...cluster, before: cluster.contents() };
+  }
+
+  it('of more than 128 records is written if they share a partition', async () => {
+    const { apply, contents, before } = await createRing(129);
+    await apply(ring(129, 1));
+    expect(contents()).toEqual({ ...before, ...byId(ring(129, 1)) });
+  });
+
   it('beyond the limit of a transaction is refused before anything is written', async () => {
-    const count = 129;
-    const { apply, contents, command, shared } = createCluster();
-    await apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
-    await command('Batch', { commands: ring(count, 0).slice(1).map(put) });
-    const before = contents();
-    await expect(apply([host('h-3'), ...ring(count, 1)])).rejects.toThrow(
-      'below feature level 11, batchCommandsMax is 128',
-    );
+    const { apply, contents, before } = await createRing(1_001);
+    await expect(apply([host('h-3'), ...ring(1_001, 1)])).rejects.toThrow('batchCommandsMax');
     expect(contents()).toEqual(before);
-    shared.featureLevel = 11;
-    await apply(ring(count, 1));
-    expect(contents()).toEqual({ ...before, ...byId(ring(count, 1)) });
   });
 
   it('is refused before anything is written if another record has one of its values', async () => {

@@ -10,7 +10,7 @@ export const DEFAULT_API_LIMITS = {
   labelBytesMax: 256,
   inFlightPerPartitionMax: 8_192,
   inFlightPerNodeMax: 16_384,
-  /** Steps of a batch or transaction in one partition, from feature level 11. */
+  /** Steps of a batch or transaction in one partition. */
   batchCommandsMax: 1_000,
   /** Steps of any other batch or transaction. Its error also names the limit `batchCommandsMax`. */
   shortBatchCommandsMax: 128,

@@ -162,7 +162,7 @@ it('applies and undoes more than 128 records of one partition key in one transac
   const since = await mark();
   const many = Array.from({ length: 130 }, (_, at) => entry(`n${at}`, 'A'));
   expect(await apply([...many, { kind: 'zone', data: { zone: 'y' } }], '--atomic')).toEqual(
-    failed('allows 128 steps (1000 need one partition and feature level 11)'),
+    failed('allows 128 steps (1000 need one partition)'),
   );
   expect(await apply(many, '--atomic')).toEqual(ok());
   const undone = await metactl('undo', '--since', since, '--apply', '--yes');

@@ -2,7 +2,6 @@ import {
   collectFieldErrors,
   invalidArgumentError,
   DEFAULT_API_LIMITS,
-  LEVEL_OF,
   MAX_FIELD_ERRORS,
   MetadError,
   unknownFieldError,
@@ -231,7 +230,7 @@ function splitIntoParts(
   const first = Math.min(...partitions);
   const whole = { partition: first, grows: mayAnyGrow(all.steps, all.commands), steps: all.steps };
   if (partitions.every((partition) => partition === first)) return whole;
-  requireShortBatch(all.steps, 'across partitions');
+  requireShortBatch(all.steps);
   const parts = [...new Set(partitions)]
     .sort((a, b) => a - b)
     .map((partition): ValidatedPart => {
@@ -243,19 +242,13 @@ function splitIntoParts(
   return Object.assign(whole, { parts });
 }
 
-/** Throws TOO_LARGE if a command has more steps than the nodes of this feature level accept. */
-export function requireStepsAtLevel({ steps }: ValidatedCommand, featureLevel: () => number): void {
-  if (isLongBatch(steps) && featureLevel() < LEVEL_OF.longBatches)
-    requireShortBatch(steps, `below feature level ${LEVEL_OF.longBatches}`);
-}
-
 export const isLongBatch = (steps: readonly unknown[]): boolean =>
   steps.length > DEFAULT_API_LIMITS.shortBatchCommandsMax;
 
-function requireShortBatch(steps: readonly unknown[], circumstance: string): void {
+function requireShortBatch(steps: readonly unknown[]): void {
   if (!isLongBatch(steps)) return;
   const max = DEFAULT_API_LIMITS.shortBatchCommandsMax;
-  const message = `the request has ${steps.length} commands; ${circumstance}, batchCommandsMax is ${max}`;
+  const message = `the request has ${steps.length} commands; across partitions, batchCommandsMax is ${max}`;
   throw new MetadError('TOO_LARGE', message, { limit: 'batchCommandsMax', max });
 }
 

@@ -1,5 +1,5 @@
 // Writes the records of a cycle, or all records of `metactl apply --atomic`, as one transaction.
-import { DEFAULT_API_LIMITS, LEVEL_OF, MetadError } from '@metad/contract';
+import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import { CliRejectedError } from '@metad/terminal/errors.js';
 import type { Write } from '../planner/demands.js';
 import type { Step } from '../planner/transaction-steps.js';
@@ -62,10 +62,7 @@ export function checkFitsTransaction(changes: readonly RecordChange[], max: numb
   const steps = countSteps(changes);
   if (steps <= max) return;
   const { batchCommandsMax } = DEFAULT_API_LIMITS;
-  const hint =
-    max < batchCommandsMax
-      ? ` (${batchCommandsMax} need one partition and feature level ${LEVEL_OF.longBatches})`
-      : '';
+  const hint = max < batchCommandsMax ? ` (${batchCommandsMax} need one partition)` : '';
   reject(`allows ${max} steps${hint}, but the input needs ${steps}`);
 }
 

@@ -1,4 +1,4 @@
-import { DEFAULT_API_LIMITS, LEVEL_OF } from '@metad/contract';
+import { DEFAULT_API_LIMITS } from '@metad/contract';
 import { partitionKeyOf } from '@metad/kinds';
 import { fetchClusterRules } from '../kinds/kind-reviewer.js';
 import type { MetactlSession } from '../session/metactl-session.js';
@@ -13,8 +13,7 @@ export async function fetchStepLimit(
   stepCount: number,
 ): Promise<StepLimit> {
   if (2 * stepCount <= shortBatchCommandsMax) return SHORT_STEP_LIMIT;
-  const { level, layout } = await fetchClusterRules(session);
-  if (level < LEVEL_OF.longBatches) return SHORT_STEP_LIMIT;
+  const { layout } = await fetchClusterRules(session);
   // Different keys share a partition only by chance, so a plan that relied on it would not be portable.
   const placeOf = ({ kind, namespace, before, after }: Write): string | null =>
     layout.isGathered(namespace)
