@@ -20,7 +20,6 @@ const helloBody = z.looseObject({
   node: name,
   identity: z.string().regex(/^[0-9a-f]{24}$/),
   hasLog: z.boolean(),
-  gathered: z.string().optional(),
   incarnation: z.string().max(64).nullable().default(null),
   former: z.array(z.string()).max(64).default([]),
 });
@@ -53,7 +52,7 @@ export class NodeOperations {
   @ReadOnlyAdminOperation('node.hello', helloBody)
   hello(peer: z.infer<typeof helloBody>): JoinHandshake {
     this.membership.recordHello(peer);
-    return this.handshake.answer(peer);
+    return this.handshake.hello();
   }
 
   @ReadOnlyAdminOperation('node.describe', EMPTY_BODY_SCHEMA)

@@ -21,8 +21,8 @@ export function configuredLayout({ partitions, gatheredNamespaces }: LayoutSetti
 /** What a node's handshake says about the layout of a new cluster. */
 export interface Founder {
   readonly node: string;
-  /** The gathered namespaces in their canonical text. Release 0.10 does not report them. */
-  readonly gathered?: string | undefined;
+  /** The gathered namespaces in their canonical text. */
+  readonly gathered: string;
 }
 
 /**
@@ -31,9 +31,7 @@ export interface Founder {
  */
 export function findLayoutObstacle(own: Founder, peer: Founder): string | undefined {
   if (peer.gathered === own.gathered) return undefined;
-  return peer.gathered === undefined
-    ? `${peer.node} runs an earlier release than ${own.node}, and may choose another layout. Start all initial members with the same release`
-    : `METAD_GATHERED_NAMESPACES is '${own.gathered}' on ${own.node} but '${peer.gathered}' on ${peer.node}. Give all initial members the same value`;
+  return `METAD_GATHERED_NAMESPACES is '${own.gathered}' on ${own.node} but '${peer.gathered}' on ${peer.node}. Give all initial members the same value`;
 }
 
 /** Warns once of the settings that disagree with the stored layout, which takes precedence. */

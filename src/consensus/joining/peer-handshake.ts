@@ -50,9 +50,6 @@ export const ownTablesError = (node: string): NotAdmitted =>
       '(replicas-need-shared-tables)',
   );
 
-const withObstacle = (handshake: NodeHandshake, obstacle: string | undefined): NodeHandshake =>
-  obstacle === undefined ? handshake : { ...handshake, foundingObstacle: obstacle };
-
 /** Returns the name of any node of the cluster that is ready, or null if none answers. */
 export async function findServingNode(
   peers: PeerAdminClient,
@@ -122,12 +119,6 @@ export class PeerHandshake {
     };
   }
 
-  /** Returns the reply to a peer's handshake. A founder of release 0.10 heeds only the obstacle in it. */
-  answer(peer: Founder): NodeHandshake {
-    const own = this.hello();
-    return withObstacle(own, findLayoutObstacle(own, peer));
-  }
-
   private reportedMembers(): ReportedMembership & Pick<JoinHandshake, 'restored'> {
     const { members } = this.machines;
     if (members === null) return { disks: null, asOf: 0 };
@@ -166,7 +157,8 @@ export class PeerHandshake {
     // report the newer incarnation as its own.
     const isOfNewer = own.hasLog && supersedes(reply, own.restored ?? own);
     if (reply.disks !== null && !isOfNewer) this.machines.recordMembers(reply);
-    return withObstacle(reply, findLayoutObstacle(own, reply));
+    const foundingObstacle = findLayoutObstacle(own, reply);
+    return foundingObstacle === undefined ? reply : { ...reply, foundingObstacle };
   }
 
   /**

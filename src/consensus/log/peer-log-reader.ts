@@ -19,9 +19,9 @@ export interface LogSource {
   readonly incarnation: string;
 }
 
-/** The reply to `log.entries`. Nodes that support only feature level 2 send no `source`. */
+/** The reply to `log.entries`. */
 interface EntriesReply extends JsonEntriesReply {
-  readonly source?: LogSource;
+  readonly source: LogSource;
 }
 
 /**
@@ -87,7 +87,7 @@ export class PeerLogReader {
     const answer = await requestWholeEntries(async (continuation) => {
       const body = { partition, from, ...continuation };
       const reply = await this.peers.askOrNull<EntriesReply>(peer, 'log', 'entries', body, askMs);
-      return reply?.source === undefined || this.isMemberSource(peer, reply.source) ? reply : null;
+      return reply !== null && this.isMemberSource(peer, reply.source) ? reply : null;
     });
     return answer && answer.entries;
   }

@@ -349,7 +349,7 @@ export class SchemaMembership {
     }
 
     const nodes = await typeOrmRepositoryForSession(database, SchemaNodeEntity);
-    // A withdrawn node writes no heartbeat, so that nodes of earlier releases take over too.
+    // A withdrawn node writes no heartbeat, so that the other nodes take over.
     const isWithdrawn = ports.isWithdrawn();
     if (!isWithdrawn) {
       const requests = this.unstoredRequests;

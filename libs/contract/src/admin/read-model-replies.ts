@@ -76,7 +76,7 @@ export interface ReadModelCondition {
   readonly holdsErasedRows: boolean;
   /** The rows in which the latest verification has found a difference, unless a rebuild has followed. */
   readonly differingRows: number;
-  /** The log entries of which the live tables lack a skipped command. Release 0.10 omits it. */
+  /** The log entries of which the live tables lack a skipped command. */
   readonly skippedEntries?: number | undefined;
   /** The first tables outside the model's schema that its handlers have changed, if there are any. */
   readonly outsideTables?: readonly string[] | undefined;

@@ -96,7 +96,7 @@ interface ErasedDescendants {
 
 /** The descendants of an erased record whose history may remain. */
 export interface ChildHistory {
-  /** The records of removed kinds that may have been descendants. A node of 0.10 lists the children instead of erasing them. */
+  /** The records of removed kinds that may have been descendants. */
   readonly items: readonly { readonly kind: string; readonly id: string }[];
   /** True if there are more such records than a reply lists. */
   readonly hasMore: boolean;

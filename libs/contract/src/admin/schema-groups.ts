@@ -1,7 +1,7 @@
 /** What a node reports about the PostgreSQL schema that it uses. */
 export interface NodeSchema {
   readonly node: string;
-  /** Identifies the schema. Releases up to 0.5 omit it, as does a node that has not connected yet. */
+  /** Identifies the schema. A node that has not connected yet omits it. */
   readonly id?: string | undefined;
   /** The nodes whose heartbeats this node has seen. Empty unless this node has the schema open. */
   readonly nodes?: readonly string[];

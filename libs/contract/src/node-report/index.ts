@@ -73,8 +73,8 @@ const figures = z.object({
   broker: z.boolean(),
   state: z.enum(['starting', 'serving', 'draining', 'drained', 'stopping']),
   leaders: count,
-  /** True while the cluster moves all leaders to one node. Release 0.10 omits it. */
-  gathersLeaders: z.boolean().optional(),
+  /** True while the cluster moves all leaders to one node. */
+  gathersLeaders: z.boolean(),
   partitions: count,
   quietPartitions: count,
   /** Number of log entries applied since the node started. */
@@ -113,12 +113,11 @@ const figures = z.object({
   fieldKeysInUse: z.array(name).nullable(),
   handlerLosses: handlerLossesSchema,
   handlersLackDatabase: z.boolean(),
-  /** Release 0.10 omits this list. */
-  failingHandlers: z.array(failingHandler).max(maxHandlerLossesPerStatusReport).default([]),
+  failingHandlers: z.array(failingHandler).max(maxHandlerLossesPerStatusReport),
   /** The settings that contain a secret from metad's samples. */
   sampleSecrets: names,
-  /** Why the node secret does not protect a cluster of several members. Release 0.10 omits it. */
-  nodeSecretWeakness: why.default(null),
+  /** Why the node secret does not protect a cluster of several members. */
+  nodeSecretWeakness: why,
   /** The named readers of the led partitions that stay behind or missing. */
   lateReaders: count,
   /** The read models of the led partitions that have a `problem`. */
@@ -218,7 +217,7 @@ const projection = z.object({
   reason: why,
   /**
    * The reason of a failed verification that still counts, and the time of the last successful one.
-   * It is absent while the database is not open, and in release 0.10.
+   * It is absent while the database is not open.
    */
   verification: z.object({ failure: why, verifiedAt: name.nullable() }).optional(),
   /** True if an earlier version of the tables is kept for a rollback. It is absent if unknown. */

@@ -38,6 +38,7 @@ const figures: NodeReport['facts'] = {
   handlerLosses: [],
   handlersLackDatabase: false,
   failingHandlers: [],
+  gathersLeaders: false,
   sampleSecrets: [],
   nodeSecretWeakness: null,
   lateReaders: 0,

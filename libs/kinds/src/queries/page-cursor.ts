@@ -21,10 +21,7 @@ const cursorSchema = z.object({
   k: z.array(z.union([z.number(), cleanText, z.null()])).readonly(),
   /** The index of the retention horizon under which a history row was read. Omitted if it is 0. */
   h: z.int().optional(),
-  /**
-   * The incarnation whose logs the keys of a history row refer to. Releases before 0.9 neither write
-   * nor check it, so the nodes of a mixed cluster accept each other's cursors.
-   */
+  /** The incarnation whose logs the keys of a history row refer to. A cursor from before release 0.9 lacks it. */
   i: z.string().optional(),
 });
 type PageCursor = z.infer<typeof cursorSchema>;
