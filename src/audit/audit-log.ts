@@ -1,5 +1,5 @@
 import { Inject, Injectable, Optional } from '@nestjs/common';
-import type { Clock } from '@metad/foundation';
+import { backoffMs, type Clock } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 import {
@@ -113,7 +113,7 @@ export class AuditLog {
   }
 
   private pause(): number {
-    return Math.min(pauseMs * 2 ** this.failures, pauseMsMax);
+    return backoffMs({ baseMs: pauseMs, capMs: pauseMsMax }, this.failures);
   }
 
   /** Stores one batch, or waits for the batch already in progress. Never rejects. */

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { SerialQueue } from '@metad/foundation';
 import { classifySqlError, typeOrmRepositoryForSession, sqlStateOf } from '@metad/projection';
 import type { SqlDatabase, SqlSession } from '@metad/projection';
 import { IsNull, LessThan, LessThanOrEqual, Not } from '@metad/projection/typeorm';
@@ -66,8 +67,8 @@ export class SqlAuditStore implements AuditStore {
   private untrimmed = Number.POSITIVE_INFINITY;
   /** The newest rows that are known to have been committed. */
   private heads: AuditHeads | null = null;
-  /** The latest write. Writes run one at a time, because each depends on `heads`. */
-  private writing: Promise<unknown> = Promise.resolve();
+  /** Writes run one at a time, because each depends on `heads`. */
+  private readonly writes = new SerialQueue();
 
   constructor(
     private readonly database: SqlDatabase,
@@ -121,9 +122,7 @@ export class SqlAuditStore implements AuditStore {
   }
 
   private write(source: EventSource): Promise<StoredAuditEvent[]> {
-    const written = this.writing.then(() => this.commit(source));
-    this.writing = written.catch(() => undefined);
-    return written;
+    return this.writes.run(() => this.commit(source));
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { BucketWriterReport } from '@metad/contract';
-import { PeriodicTask } from '@metad/foundation';
+import { backoffMs, PeriodicTask } from '@metad/foundation';
 import type { BucketDeclaration } from '@metad/state-machine';
 import type { Logger } from '../common/logger.js';
 import { BucketError, type PassReason } from './bucket-error.js';
@@ -119,7 +119,7 @@ export class BucketWriter {
     const { clock } = this.ports;
     const { retryMsMin, retryMsMax } = this.settings;
     let reason: PassReason = 'start';
-    let retryMs = retryMsMin;
+    let retries = 0;
     while (!this.isStopped) {
       this.passes.set(reason, (this.passes.get(reason) ?? 0) + 1);
       this.current = new AbortController();
@@ -130,9 +130,10 @@ export class BucketWriter {
       reason = error.reason;
       if (reason === 'request') continue;
       this.recordFailure(error);
-      if (clock.monotonic() - startedAt >= retryMsMax) retryMs = retryMsMin;
+      if (clock.monotonic() - startedAt >= retryMsMax) retries = 0;
+      const retryMs = backoffMs({ baseMs: retryMsMin, capMs: retryMsMax }, retries);
       await this.waitUnlessAborted(retryMs, signal);
-      retryMs = Math.min(2 * retryMs, retryMsMax);
+      retries += 1;
     }
   }
 

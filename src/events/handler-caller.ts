@@ -2,14 +2,14 @@ import { Inject, Injectable } from '@nestjs/common';
 import { UnhandledExceptionBus } from '@nestjs/cqrs';
 import { maxHandlerLossesPerStatusReport, type FailingHandler } from '@metad/contract/node-report';
 import type { CommittedEvent } from '@metad/eventsourcing';
-import type { Clock } from '@metad/foundation';
+import { backoffMs, type Clock } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
 
 /** A call that takes longer is reported. It is not repeated, because it may still have its effect. */
 export const slowHandlerMs = 30_000;
-const firstRetryMs = 100;
 export const handlerRetryMsMax = 30_000;
+const BACKOFF = { baseMs: 100, capMs: handlerRetryMsMax };
 
 type FailureReason = 'error' | 'timeout';
 
@@ -50,9 +50,9 @@ export class HandlerCaller {
   /** Returns true once an attempt has succeeded, or false if `signal` has ended the retries. */
   async callUntilDone(call: HandlerCall, signal: AbortSignal): Promise<boolean> {
     try {
-      for (let waitMs = firstRetryMs; ; waitMs = Math.min(waitMs * 2, handlerRetryMsMax)) {
+      for (let retries = 0; ; retries += 1) {
         if (await this.attempt(call)) return true;
-        await this.wait(waitMs, signal);
+        await this.wait(backoffMs(BACKOFF, retries), signal);
         if (signal.aborted) return false;
       }
     } finally {

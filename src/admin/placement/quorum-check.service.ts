@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
-import type { PartitionId } from '@metad/foundation';
+import { SerialQueue, type PartitionId } from '@metad/foundation';
 import type { RaftNode } from '@metad/raft';
 import {
   activeMemberNames,
@@ -31,8 +31,7 @@ export interface ProposedChange {
 /** Rejects changes that would leave a partition without a majority of live voters. */
 @Injectable()
 export class QuorumCheckService {
-  /** Settles when the latest change has ended. */
-  private changing: Promise<unknown> = Promise.resolve();
+  private readonly changes = new SerialQueue();
 
   constructor(
     @Inject(RAFT_NODE) private readonly node: RaftNode,
@@ -41,9 +40,7 @@ export class QuorumCheckService {
 
   /** Runs changes one at a time, so that two removals cannot each rely on the other node. */
   inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
-    const changed = this.changing.then(change);
-    this.changing = changed.catch(() => undefined);
-    return changed;
+    return this.changes.run(change);
   }
 
   /** Throws RULE_VIOLATED if too few voters of some partition are alive before or after the change. */

@@ -1,7 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, SYSTEM_PARTITION } from '@metad/contract';
-import { asLogIndex, PeriodicTask, type Clock, type LogIndex } from '@metad/foundation';
+import {
+  asLogIndex,
+  PeriodicTask,
+  SerialQueue,
+  type Clock,
+  type LogIndex,
+} from '@metad/foundation';
 import { ActiveKinds, TracedKinds } from '@metad/kinds/rules';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
 import { SystemStateMachine } from '@metad/state-machine';
@@ -27,7 +33,7 @@ export class FieldHistoryTracer implements BackgroundTask {
   /** A private state machine, which each replay continues. */
   private readonly replayed: SystemStateMachine;
   private traced: TracedKinds;
-  private running: Promise<void> = Promise.resolve();
+  private readonly replays = new SerialQueue();
   private hasReportedGap = false;
   private isStopped = false;
 
@@ -55,8 +61,7 @@ export class FieldHistoryTracer implements BackgroundTask {
 
   /** Makes one attempt to trace the kinds that are not traced yet. Never rejects. */
   trace(): Promise<void> {
-    this.running = this.running.then(() => this.replay()).catch((error) => this.report(error));
-    return this.running;
+    return this.replays.run(() => this.replay().catch((error) => this.report(error)));
   }
 
   private async replay(): Promise<void> {

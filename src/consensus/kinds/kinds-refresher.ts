@@ -1,5 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { MetadError, SYSTEM_PARTITION, type ErrorCode } from '@metad/contract';
+import { SerialQueue } from '@metad/foundation';
 import { ConsensusService } from '../consensus.service.js';
 import { KnownKinds } from '../state/known-kinds.js';
 
@@ -27,8 +28,7 @@ const mayBeCausedByStaleKinds = (refusal: unknown): boolean =>
  */
 @Injectable()
 export class KindsRefresher {
-  /** Resolves when the most recently requested refresh of the kind declarations has finished. */
-  private last: Promise<void> = Promise.resolve();
+  private readonly refreshes = new SerialQueue();
   /**
    * The queued refresh of the kind declarations, or null if none is queued. New callers can share
    * this refresh, because it has not started yet and will therefore see all earlier declarations.
@@ -46,7 +46,7 @@ export class KindsRefresher {
    */
   async refresh(): Promise<boolean> {
     const before = this.known.now;
-    this.next ??= this.last = this.last.then(() => this.read());
+    this.next ??= this.refreshes.run(() => this.read());
     await this.next;
     return this.known.now !== before;
   }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { MetadError } from '@metad/contract';
-import type { Clock } from '@metad/foundation';
+import { SerialQueue, type Clock } from '@metad/foundation';
 import { idleMsMax, pageWaitMs, type FirstStreamPage, type StreamPage } from './protocol.js';
 
 /** Maximum number of answers that a node is producing or sending to other nodes at once. */
@@ -21,9 +21,7 @@ export type Answer = (signal: AbortSignal) => AsyncIterator<string>;
 class OpenStream {
   /** The number of pages that have been requested. */
   pages = 0;
-  unanswered = 0;
-  /** Resolves when every page that has been requested is cut or has failed. */
-  previous: Promise<unknown> = Promise.resolve();
+  readonly unanswered = new SerialQueue();
   cancelExpiry: () => void = () => undefined;
   private readonly closing = new AbortController();
   private readonly lines: AsyncIterator<string>;
@@ -90,23 +88,24 @@ export class StreamServer {
   /** Returns a further page. Throws NO_LEADER if the stream has expired or a page was lost. */
   async next(id: string, page: number): Promise<StreamPage> {
     const stream = this.streams.get(id);
-    if (stream?.pages !== page || stream.unanswered >= pagesInFlightMax) throw expiredError();
+    if (stream?.pages !== page || stream.unanswered.length >= pagesInFlightMax)
+      throw expiredError();
     stream.pages += 1;
-    stream.unanswered += 1;
     stream.cancelExpiry();
     let cancelDeadline = (): void => undefined;
     const deadline = new Promise<void>((resolve) => {
       cancelDeadline = this.clock.after(pageWaitMs, resolve);
     });
-    const cut = (): Promise<StreamPage> => this.cutPage(id, stream, deadline);
-    const pending = stream.unanswered === 1 ? cut() : stream.previous.then(cut);
-    stream.previous = pending.catch(() => this.close(id));
-    try {
-      return await pending;
-    } finally {
-      stream.unanswered -= 1;
-      cancelDeadline();
-    }
+    return stream.unanswered.run(async () => {
+      try {
+        return await this.cutPage(id, stream, deadline);
+      } catch (error) {
+        this.close(id);
+        throw error;
+      } finally {
+        cancelDeadline();
+      }
+    });
   }
 
   close(id: string): void {

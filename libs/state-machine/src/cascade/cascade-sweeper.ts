@@ -1,6 +1,6 @@
 import { MetadError } from '@metad/contract';
 import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
-import type { Clock, PartitionId } from '@metad/foundation';
+import { backoffMs, type Clock, type PartitionId } from '@metad/foundation';
 import {
   awaitsChildren,
   CHILDREN_FINALIZER,
@@ -21,8 +21,7 @@ const commandsPerSliceMin = 4;
 const commandsPerSliceMax = 256;
 /** A slice that takes longer halves the next one, as happens when deletions queue for their parent's lock. */
 const sliceMsMax = 200;
-const retryMsMin = 200;
-const retryMsMax = 5_000;
+const BACKOFF = { baseMs: 200, capMs: 5_000 };
 /** Every record that a pass has left in place delays the next pass, so that waiting stays cheap. */
 const retryMsPerChild = 2;
 
@@ -155,8 +154,8 @@ export class CascadeSweeper {
     const { scans, attempt, kept, keptBelow, endedAt } = pass;
     if (scans.length > 0) return false;
     if (pass.hasDeletedReferrer) return true;
-    const backoffMs = Math.min(retryMsMin * 2 ** attempt, retryMsMax);
-    const dueAt = endedAt + backoffMs + (Math.min(kept, children) + keptBelow) * retryMsPerChild;
+    const retryMs = backoffMs(BACKOFF, attempt);
+    const dueAt = endedAt + retryMs + (Math.min(kept, children) + keptBelow) * retryMsPerChild;
     return this.ports.clock.monotonic() >= dueAt;
   }
 

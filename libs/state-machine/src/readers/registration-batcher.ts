@@ -1,4 +1,5 @@
 import { MetadError } from '@metad/contract';
+import { SerialQueue } from '@metad/foundation';
 import type { RegistrationReply, RegistrationRequest } from './reader-ports.js';
 import type { Reader, ReaderAddress } from './registration.js';
 
@@ -10,7 +11,12 @@ interface Batch {
   readonly register: Reader[];
   readonly unregister: ReaderAddress[];
   readonly reply: Promise<RegistrationReply>;
-  isSent: boolean;
+}
+
+interface NamespaceQueue {
+  readonly batches: SerialQueue;
+  /** The latest batch, until it is sent. */
+  open: Batch | null;
 }
 
 /**
@@ -18,7 +24,7 @@ interface Batch {
  * a batch that has been sent, because the leader may have read its table before that request was made.
  */
 export class RegistrationBatcher {
-  private readonly queues = new Map<string, Batch[]>();
+  private readonly queues = new Map<string, NamespaceQueue>();
 
   constructor(
     private readonly send: (request: RegistrationRequest) => Promise<RegistrationReply>,
@@ -37,20 +43,17 @@ export class RegistrationBatcher {
   }
 
   private openBatchOf(namespace: string): Batch {
-    const queue = this.queues.get(namespace) ?? [];
-    const last = queue.at(-1);
-    if (
-      last?.isSent === false &&
-      last.register.length + last.unregister.length < readersPerBatchMax
-    )
-      return last;
-    if (queue.length >= batchesMax) {
+    const queue = this.queues.get(namespace) ?? { batches: new SerialQueue(), open: null };
+    const { batches, open } = queue;
+    if (open !== null && open.register.length + open.unregister.length < readersPerBatchMax)
+      return open;
+    if (batches.length >= batchesMax) {
       const max = batchesMax * readersPerBatchMax;
       const message = `${max} registrations of readers are already waiting for their leader`;
       throw new MetadError('OVERLOADED', message, { limit: 'registrations', max, namespace });
     }
     const send = async (): Promise<RegistrationReply> => {
-      batch.isSent = true;
+      if (queue.open === batch) queue.open = null;
       try {
         return await this.send({
           namespace,
@@ -58,13 +61,11 @@ export class RegistrationBatcher {
           unregister: batch.unregister,
         });
       } finally {
-        queue.shift();
-        if (queue.length === 0) this.queues.delete(namespace);
+        if (batches.length === 1) this.queues.delete(namespace);
       }
     };
-    const reply = (last?.reply ?? Promise.resolve()).then(send, send);
-    const batch: Batch = { register: [], unregister: [], reply, isSent: false };
-    queue.push(batch);
+    const batch: Batch = { register: [], unregister: [], reply: batches.run(send) };
+    queue.open = batch;
     this.queues.set(namespace, queue);
     return batch;
   }

@@ -1,8 +1,8 @@
-import type { PartitionId } from '@metad/foundation';
+import { backoffMs, type PartitionId } from '@metad/foundation';
 import type { LeadershipTransfer } from './leadership-plan.js';
 
-/** Maximum number of balancing steps between two transfers of one partition by the same node. */
-const backoffStepsMax = 256;
+/** The pause between two transfers of one partition by the same node. Its unit is a balancing step. */
+const BACKOFF_STEPS = { baseMs: 1, capMs: 256 };
 /** A partition's backoff is reset if no transfer is needed for this many steps after its end. */
 const backoffResetSteps = 30;
 
@@ -30,7 +30,7 @@ export class TransferBackoff {
       .slice(0, transfersMax);
     for (const { partition } of transfers) {
       const attempts = this.attemptsOf(partition) + 1;
-      const until = this.steps + Math.min(backoffStepsMax, 2 ** attempts);
+      const until = this.steps + backoffMs(BACKOFF_STEPS, attempts);
       this.backoffs.set(partition, { attempts, until });
     }
     return transfers;

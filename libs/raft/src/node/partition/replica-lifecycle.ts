@@ -16,6 +16,7 @@ import {
   RunningWrites,
   asLogIndex,
   asRaftTerm,
+  SerialQueue,
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
@@ -35,8 +36,8 @@ export class ReplicaLifecycle {
   private readonly recovered: Map<PartitionId, RecoveredPartition>;
   /** The result of opening each replica, which later calls for the same replica share. */
   private readonly opened = new Map<PartitionId, Promise<void>>();
-  /** For each partition with unfinished calls, resolves when the last of them has ended. */
-  private readonly queues = new Map<PartitionId, Promise<unknown>>();
+  /** The queues of the partitions that have unfinished calls. */
+  private readonly queues = new Map<PartitionId, SerialQueue>();
   private readonly fileRemovals = new RunningWrites<PartitionId>();
   private readonly backlogs: StartupReplay;
 
@@ -102,12 +103,15 @@ export class ReplicaLifecycle {
   }
 
   private enqueue<Result>(id: PartitionId, call: () => Promise<Result>): Promise<Result> {
-    const result = (this.queues.get(id) ?? Promise.resolve()).then(call);
-    const ended = Promise.allSettled([result]).then(() => {
-      if (this.queues.get(id) === ended) this.queues.delete(id);
+    const queue = this.queues.get(id) ?? new SerialQueue();
+    this.queues.set(id, queue);
+    return queue.run(async () => {
+      try {
+        return await call();
+      } finally {
+        if (queue.length === 1) this.queues.delete(id);
+      }
     });
-    this.queues.set(id, ended);
-    return result;
   }
 
   private async openOnce(

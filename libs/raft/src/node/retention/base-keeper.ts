@@ -16,7 +16,7 @@
  * - Each step follows from the files that exist, so a crash leaves only surplus data.
  * - One base is made at a time, so at most one additional state machine is in memory.
  */
-import { asLogIndex, BackgroundPacer } from '@metad/foundation';
+import { asLogIndex, BackgroundPacer, backoffMs } from '@metad/foundation';
 import type { LogIndex, NodeName, PartitionId } from '@metad/foundation';
 import type { SnapshotMeta } from '../../core/index.js';
 import { SnapshotCorruption } from '../../storage/snapshot-port.js';
@@ -416,7 +416,8 @@ export class BaseKeeper {
     const progress = this.progressOf(partition);
     progress.attemptedAt = this.options.clock.monotonic();
     progress.failures = isComplete ? 0 : progress.failures + 1;
-    const pauseMs = Math.min(this.limits.trimIntervalMs * 2 ** progress.failures, pauseMsMax);
+    const backoff = { baseMs: this.limits.trimIntervalMs, capMs: pauseMsMax };
+    const pauseMs = backoffMs(backoff, progress.failures);
     progress.retryAt = isComplete ? 0 : progress.attemptedAt + pauseMs;
   }
 

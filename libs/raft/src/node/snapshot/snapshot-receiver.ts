@@ -1,4 +1,4 @@
-import type { NodeName, PartitionId } from '@metad/foundation';
+import { SerialQueue, type NodeName, type PartitionId } from '@metad/foundation';
 import type { MessageOf } from '../../core/index.js';
 import type {
   IncomingSnapshot,
@@ -21,12 +21,6 @@ const passedOverMax = 16;
  * limits their total size.
  */
 const requestsMax = 64;
-
-interface RequestQueue {
-  length: number;
-  /** Resolves when the last request in the queue has been answered. */
-  answered: Promise<void>;
-}
 
 interface OpenReceipt {
   readonly snapshot: StoredSnapshot;
@@ -58,7 +52,7 @@ const REFUSED: SnapshotTransferReply = { status: 'refused', next: 0 };
 export class SnapshotReceiver {
   private readonly open = new Map<PartitionId, OpenReceipt>();
   /** The queues of the partitions that have unanswered requests. */
-  private readonly busy = new Map<PartitionId, RequestQueue>();
+  private readonly busy = new Map<PartitionId, SerialQueue>();
 
   constructor(
     private readonly store: SnapshotStore,
@@ -69,24 +63,22 @@ export class SnapshotReceiver {
     // The transport may reuse the frame's buffer while the request waits.
     const request = decodeSnapshotTransferRequest(new Uint8Array(frame));
     const { partition } = request;
-    const queue = this.busy.get(partition) ?? { length: 0, answered: Promise.resolve() };
+    const queue = this.busy.get(partition) ?? new SerialQueue();
     if (queue.length >= requestsMax) {
       respond(encodeSnapshotTransferReply(REFUSED));
       return;
     }
     this.busy.set(partition, queue);
-    queue.length += 1;
-    queue.answered = queue.answered.then(async () => {
+    void queue.run(async () => {
       const answer = await this.handle(from, request).catch(() => this.giveUp(partition));
-      queue.length -= 1;
-      if (queue.length === 0) this.busy.delete(partition);
+      if (queue.length === 1) this.busy.delete(partition);
       respond(encodeSnapshotTransferReply(answer));
     });
   }
 
   /** Discards the incoming transfer of a partition for which the host accepts no more snapshots. */
   async abandon(partition: PartitionId): Promise<void> {
-    while (this.busy.has(partition)) await this.busy.get(partition)?.answered;
+    while (this.busy.has(partition)) await this.busy.get(partition)?.settled();
     await this.giveUp(partition);
   }
 
