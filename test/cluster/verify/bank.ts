@@ -45,9 +45,7 @@ async function checkRows(
       data['balance'],
     ]),
     'select login from customer': [...logins.byValue.keys()],
-    ...(primaries.byValue.size > 0 && {
-      "select vault from server where role = 'primary'": [...primaries.byValue.keys()],
-    }),
+    "select vault from server where role = 'primary'": [...primaries.byValue.keys()],
     "select command_id from history where kind = 'account' and command_id::text <> record ->> 'writer'":
       [],
   };

@@ -7,6 +7,7 @@ import { startS3 } from '../../fixtures/kubernetes/servers.js';
 import { describeWith, missingNatsServer, missingProgram } from '../../fixtures/needs.js';
 import { clientTarballOfRelease, installTimeoutMs, repository } from '../../fixtures/packages.js';
 import {
+  bridgingReleaseOf,
   buildRelease,
   missingHistory,
   newestRelease,
@@ -338,9 +339,10 @@ describeWith(missing, 'the chart with the values of metad init', () => {
     }));
 });
 
-/** Declares tests that begin with an earlier release installed, with its metactl, and with the newest release's client. */
+/** Declares tests that begin with an earlier release installed, with its metactl, and with a released client. */
 function describeRelease(name: string, declareTests: () => void) {
-  const { commit } = releaseNamed(name);
+  const release = releaseNamed(name);
+  const { commit } = release;
   const title = `the chart and the image of release ${name}`;
   describeWith(missing ?? missingHistory(commit), title, () => {
     beforeAll(async () => {
@@ -353,7 +355,9 @@ function describeRelease(name: string, declareTests: () => void) {
       await type(await platform.prepare(root));
       await type('kubectl rollout status statefulset/metad');
       traffic = new Traffic(platform);
-      await traffic.start(await clientTarballOfRelease(await buildRelease(newestRelease.commit)));
+      await traffic.start(
+        await clientTarballOfRelease(await buildRelease(bridgingReleaseOf(release).commit)),
+      );
     });
     afterAll(() => platform.cluster.stop());
     declareTests();

@@ -13,6 +13,7 @@ import {
   tarballsOfRelease,
 } from '../../fixtures/packages.js';
 import {
+  bridgingReleaseOf,
   buildRelease,
   missingHistory,
   newestRelease,
@@ -485,20 +486,21 @@ describeWith(missing, 'a cluster of the production page', () => {
   });
 });
 
-/** The newest release's client works with the nodes of earlier releases and with the current ones. */
-async function startReleasedTraffic() {
-  const tarball = await clientTarballOfRelease(await buildRelease(newestRelease.commit));
+const packBridgingClient = async (release) =>
+  clientTarballOfRelease(await buildRelease(bridgingReleaseOf(release).commit));
+
+async function startReleasedTraffic(release) {
+  const tarball = await packBridgingClient(release);
   await site.operator.write('released-client.tgz', readFileSync(tarball));
   await startTraffic('released-client.tgz');
 }
 
 async function openSiteWith(release) {
-  await installDependenciesOf(
-    await clientTarballOfRelease(await buildRelease(newestRelease.commit)),
-  );
+  const build = await buildRelease(release.commit);
+  await installDependenciesOf(await packBridgingClient(release));
   site = new Site();
-  await site.open(await tarballsOfRelease(release));
-  return Page.read('docs/operations/production.md', release.root);
+  await site.open(await tarballsOfRelease(build));
+  return Page.read('docs/operations/production.md', build.root);
 }
 
 async function expectUpgraded() {
@@ -513,10 +515,10 @@ describeWith(
   `a cluster of release ${newestRelease.name}`,
   () => {
     beforeAll(async () => {
-      const oldPage = await openSiteWith(await buildRelease(newestRelease.commit));
+      const oldPage = await openSiteWith(newestRelease);
       await site.addInclude(oldPage);
       await site.goToProduction(oldPage);
-      await startReleasedTraffic();
+      await startReleasedTraffic(newestRelease);
     });
     afterEach(() => traffic.check());
     afterAll(() => site.close());
@@ -535,11 +537,11 @@ describeWith(
   },
 );
 
-const { commit } = releaseNamed('0.8');
+const oldRelease = releaseNamed('0.8');
 
-describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () => {
+describeWith(missing ?? missingHistory(oldRelease.commit), 'a cluster of release 0.8', () => {
   beforeAll(async () => {
-    const oldPage = await openSiteWith(await buildRelease(commit));
+    const oldPage = await openSiteWith(oldRelease);
     // That page expects the broker's configuration in /etc/nats, which Debian does not have.
     const [, include] = /add the line `(.+?)`/.exec(oldPage.text);
     await site.broker.run(`mkdir /etc/nats /etc/systemd/system/nats-server.service.d
@@ -548,7 +550,7 @@ describeWith(missing ?? missingHistory(commit), 'a cluster of release 0.8', () =
       printf '[Service]\nExecStart=\nExecStart=/usr/sbin/nats-server -c /etc/nats/nats-server.conf\n' >/etc/systemd/system/nats-server.service.d/path.conf
       systemctl daemon-reload`);
     await site.goToProduction(oldPage);
-    await startReleasedTraffic();
+    await startReleasedTraffic(oldRelease);
   });
   afterEach(() => traffic.check());
   afterAll(() => site.close());

@@ -190,6 +190,29 @@ const queueKind = {
   fields: { depth: { type: 'integer' } },
 };
 
+const vaultKind = {
+  kind: 'vault',
+  about: 'Groups of servers',
+  key: ['vault'],
+  includes: ['server'],
+};
+
+const serverKind = {
+  kind: 'server',
+  about: 'Servers, of which a vault has one primary',
+  key: ['vault', 'name'],
+  parent: { kind: 'vault', by: ['vault'], required: true },
+  fields: { role: { type: 'enum', values: ['primary', 'standby'] } },
+  unique: [{ fields: ['role'], where: { role: 'primary' } }],
+  commands: {
+    PromoteServer: {
+      about: 'Makes a server the primary',
+      event: 'ServerPromoted',
+      set: { role: "'primary'" },
+    },
+  },
+};
+
 const keyFileOf = (cluster: Cluster): string => join(cluster.nodes.folder, 'field-keys');
 const addFieldKey = (cluster: Cluster): void =>
   appendFileSync(keyFileOf(cluster), `${generateFieldKey().line}\n`);
@@ -231,7 +254,7 @@ export async function storeDataSet(
 
   if (featureLevel >= 3) {
     await cluster.metactl(release, 'cluster replicas 3 --wait');
-    await eraseAndTrim(cluster, release, client);
+    await eraseAndTrim(cluster, release, client, featureLevel);
     await applyKind(certificateKind);
     await storeLevel3Records(prod);
   }
@@ -264,6 +287,11 @@ export async function storeDataSet(
     await storeLevel8Records(cluster, release, sendIn('gathered'));
   }
   if (featureLevel >= 9) await storeLevel9Records(cluster, client.in('gathered'), applyKind);
+  if (featureLevel >= 11) {
+    for (const kind of [vaultKind, serverKind]) await applyKind(kind);
+    await cluster.nodes.settled();
+    await storeLevel11Records(prod);
+  }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
   await storeRecords(prod);
@@ -401,10 +429,15 @@ export async function storeRecords(send: Send): Promise<void> {
 }
 
 /** Leaves an erasure, a retention policy and a base. The history that follows stays complete. */
-async function eraseAndTrim(cluster: Cluster, release: Build, client: MetadClient): Promise<void> {
+async function eraseAndTrim(
+  cluster: Cluster,
+  release: Build,
+  client: MetadClient,
+  featureLevel: number,
+): Promise<void> {
   await client.in('erased').command('PlaceTenant', { tenantId: 'acme', cell: 'eu-1' });
   await client.in('erased').command('EvictTenant', { tenantId: 'acme' });
-  await cluster.metactl(release, 'retention set --keep 30d');
+  await cluster.metactl(release, `retention set --keep 30d${featureLevel >= 11 ? ' --yes' : ''}`);
   await cluster.metactl(release, 'erase tenant acme -n erased --yes');
   await cluster.metactl(release, 'retention trim --before now --yes --wait');
 }
@@ -482,6 +515,13 @@ async function storeLevel9Records(
   await cache.ready();
   expect([...cache.all()].map(({ data }) => data['doubled'])).toEqual([6, 6]);
   await cache.close();
+}
+
+/** Leaves included children, the event of a declared command, and a unique value with a condition. */
+async function storeLevel11Records(send: Send): Promise<void> {
+  await send('PutVault', { vault: 'main' });
+  for (const name of ['a', 'b']) await send('PutServer', { vault: 'main', name, role: 'standby' });
+  await send('PromoteServer', { vault: 'main', name: 'a' });
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

@@ -87,8 +87,7 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
   it('run on Compose, where Prometheus may read the metrics', async () => {
     const stack = await ComposeStack.startBrokers(root);
     cleanups.push(() => stack.close());
-    // The upgrade steps add this setting to a copy of the file.
-    await stack.startNodes({ DATABASE_URL, METAD_ALLOW_SAMPLE_SECRET: 'on' });
+    await stack.startNodes({ DATABASE_URL });
     await expectService({ NATS_URL: stack.url });
     const authorization = `Bearer ${read(root, 'deploy/compose/prometheus-token')}`;
     const response = await fetch(`${stack.nodes[0].http}/metrics`, { headers: { authorization } });
@@ -166,9 +165,7 @@ describeWith(missing, `the deployment files of release ${name}`, () => {
     const released = await render(join(root, CHART));
     const [chart, valuesFile] = [join(folder, 'chart'), join(root, CHART, 'values.yaml')];
     cpSync(join(currentBuild.root, CHART), chart, { recursive: true, dereference: true });
-    // The changelog announces that the jobs have a deadline by default.
-    const withDeadline = await render(join(root, CHART), '--set', 'backup.deadlineSeconds=14400');
-    expect(await render(chart)).toEqual(withDeadline);
+    expect(await render(chart)).toEqual(released);
     // `helm upgrade --reuse-values` ignores the defaults of the new chart.
     cpSync(valuesFile, join(chart, 'values.yaml'));
     expect(await render(chart)).toEqual(released);

@@ -35,7 +35,7 @@ const codeOf = (page: string): string => (page.match(/```[^]*?```|`[^`\n]+`/g) ?
 
 /** Returns the output of `metactl kind types` with each option that adds an import or an interface. */
 const generateModules = ({ metactl }: Build): string[] =>
-  [['--omit-computed', '--check-names'], ['--cqrs']].map((flags) =>
+  [['--check-names'], ['--cqrs']].map((flags) =>
     execFileSync(process.execPath, [metactl, 'kind', 'types', '-f', '-', ...flags], {
       input: JSON.stringify(KIND),
       encoding: 'utf8',

@@ -136,13 +136,7 @@ function exportedValues(files: readonly string[]): string[][] {
 const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 
 /** The changelog tells the authors of mocks to add these members. */
-const ANNOUNCED_MEMBERS = [
-  '@metad/client: type ReconcileContext.client',
-  '@metad/client: type ReconcileContext.position',
-  '@metad/client: type ReconcileContextWithClient.position',
-  '@metad/client/read-model: type ReadModelHandle.resume',
-  '@metad/client/read-model: type Erasure.namespace',
-];
+const ANNOUNCED_MEMBERS: string[] = [];
 
 /** Returns the name of the export, or that of the member, with which a line of `Exports` ends. */
 const lastNameOf = (line: string): string => line.split(/[ .]/).at(-1) ?? '';
@@ -169,7 +163,7 @@ describeWith(missingHistory(commit), `the documented exports of release ${name}`
         '@metad/server: value serve',
         '@metad/client: type MetadClient',
         '@metad/client/testing: value MemoryMetad',
-        '@metad/client/read-model: type NamespacedErasure',
+        '@metad/client/read-model: type Erasure',
         '@metad/client/kinds: type CommandsOf',
         '@metad/client/kinds: type CheckedCommands',
         '@metad/client/cqrs: value classesOf',

@@ -83,6 +83,13 @@ const level7Lists: typeof lists = [
   ['GetHistory', { kind: 'account', id: 'ann' }],
 ];
 
+const level11Lists: typeof lists = [
+  ['ListVaults', {}],
+  ['ListServers', {}],
+  ['GetHistory', { kind: 'vault', id: 'main' }],
+  ['GetHistory', { kind: 'server', id: 'main/a' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -112,6 +119,8 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level5Lists) await list(query, params);
     if (data.featureLevel >= 6)
       for (const [query, params] of level6Lists) await list(query, params);
+    if (data.featureLevel >= 11)
+      for (const [query, params] of level11Lists) await list(query, params);
     if (namespace === 'gathered') {
       for (const [query, params] of level7Lists) await list(query, params);
       if (data.featureLevel >= 8) await list('ListContracts', {});
@@ -133,6 +142,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   if (data.featureLevel >= 7) recordViews.push('cell', 'account');
   if (data.featureLevel >= 8) recordViews.push('contract');
   if (data.featureLevel >= 9) recordViews.push('queue');
+  if (data.featureLevel >= 11) recordViews.push('vault', 'server');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];
@@ -175,19 +185,10 @@ const volatileLines = [
   'projection list',
 ];
 
-/** Up to 0.10, `cluster status` also had these fields for the scripts of 0.1. No manual since has shown them. */
-const firstReleaseStatusFields = [
-  ...['away', 'cluster', 'featureLevel', 'knownLevel', 'lagEntries', 'pid', 'startedAt'].map(
-    (name) => `nodes.${name}`,
-  ),
-  ...['commitIndex', 'lagEntries'].map((name) => `partitions.${name}`),
-];
-
 /** Returns the fields that scripts can read from the output of `volatileLines`. */
 export async function observeOutputFields(cluster: Cluster, build: Build): Promise<Observations> {
   const seen: Observations = {};
   for (const line of volatileLines) seen[line] = fieldNames(await cluster.metactl(build, line));
-  for (const name of firstReleaseStatusFields) delete seen['cluster status'][name];
   return seen;
 }
 

@@ -10,36 +10,37 @@ import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { MOVE_TENANT, placementKind } from '../../fixtures/placement-kind.js';
 import {
+  bridgingReleaseOf,
   buildRelease,
   buildTimeoutMs,
   currentBuild,
   missingHistory,
-  newestRelease,
   releaseNamed,
 } from '../../fixtures/releases.js';
 import { execute } from '../../fixtures/test-database.js';
 import { Cluster, members } from './cluster.js';
 
-const { commit } = releaseNamed('0.9');
+const earlier = releaseNamed('0.9');
+const { commit } = earlier;
 const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
 const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
 const SCRIPT = 'schema print --upgrade --level 10 --schema metad --role metad_node';
 const pauseMs = 50;
 const pace = new LoadPace();
 
-let postgres, cluster, release, newest, env, client, application, model, load, versions;
+let postgres, cluster, release, bridging, env, client, application, model, load, versions;
 let isWriting = true;
 /** The number of acknowledged changes of each placement. */
 const counts = new Map();
 
 const sql = (text) => execute<any>(postgres.url, text, '-c search_path=metad');
 
-/** Starts a read model with the packages of the newest release. It counts the changes of each placement. */
+/** Starts a read model with the packages of the bridging release. It counts the changes of each placement. */
 async function startReadModel() {
   const importFile = (path) => import(pathToFileURL(path).href);
-  const { resolve } = createRequire(join(newest.root, 'package.json'));
+  const { resolve } = createRequire(join(bridging.root, 'package.json'));
   const importPackage = (specifier) => importFile(resolve(specifier));
-  const importClient = (entry) => importFile(join(newest.client, '..', entry, 'index.js'));
+  const importClient = (entry) => importFile(join(bridging.client, '..', entry, 'index.js'));
   const { NestFactory } = await importPackage('@nestjs/core');
   const { CqrsModule, EventsHandler } = await importPackage('@nestjs/cqrs');
   const { TypeOrmModule } = await importPackage('@nestjs/typeorm');
@@ -119,7 +120,7 @@ async function expectVerifiedWithoutRebuild() {
 describeWith(missing, 'the history of release 0.9', () => {
   beforeAll(async () => {
     release = await buildRelease(commit);
-    newest = await buildRelease(newestRelease.commit);
+    bridging = await buildRelease(bridgingReleaseOf(earlier).commit);
   }, 2 * buildTimeoutMs);
 
   beforeAll(async () => {
@@ -134,7 +135,7 @@ describeWith(missing, 'the history of release 0.9', () => {
     cluster = await Cluster.open();
     await cluster.start(release, env);
     await apply();
-    client = await cluster.connect(newest);
+    client = await cluster.connect(bridging);
     await startReadModel();
     await change(client, 'PutPlacement', 't0', 'cell');
     await client.query('ListPlacements', {});

@@ -1,4 +1,4 @@
-// Upgrades three nodes of a release, raises the feature level, and then replaces the application of the
+// Upgrades three nodes of a release, raises the feature level, and replaces the application of the
 // release with a current one. Meanwhile writes go on, and two read models follow them.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../fixtures/needs.js';
 import {
+  bridgingReleaseOf,
   buildRelease,
   buildTimeoutMs,
   currentBuild,
@@ -121,22 +122,31 @@ async function rollForwardAndBack(release) {
     await pace.slowlyDuring(cluster.nodes.launch(node, { program: build.node }).ready());
     await expectModelsToFollow();
   }
+  await cluster.raiseLevel();
+  await expectModelsToFollow();
+  await startApplication(currentBuild);
+  await expectModelsToFollow();
+  await applications.shift().nest.close();
 }
 
+/** An application of a release before the newest runs neither on current nodes nor beside a current one. */
 async function stopAllAndStart() {
+  await applications.shift().nest.close();
   await cluster.nodes.stop(...members);
   await pace.slowlyDuring(cluster.start(currentBuild));
+  await cluster.raiseLevel();
+  await startApplication(currentBuild);
 }
 
-function testUpgradeFrom(commit, upgradeNodes) {
+function testUpgradeFrom(earlier, upgrade) {
   let release;
 
   beforeAll(async () => {
     [cells, applications, errors, isWriting] = [new Map(), [], [], true];
-    release = await buildRelease(commit);
+    release = await buildRelease(earlier.commit);
     cluster = await Cluster.open();
     await cluster.start(release);
-    client = await cluster.connect(await buildRelease(newestRelease.commit));
+    client = await cluster.connect(await buildRelease(bridgingReleaseOf(earlier).commit));
     await place('untouched');
     await startApplication(release);
   }, buildTimeoutMs);
@@ -153,12 +163,7 @@ function testUpgradeFrom(commit, upgradeNodes) {
     const untouched = await readUntouchedRows();
     expect(untouched.flat()).toHaveLength(NEEDS.length);
 
-    await upgradeNodes(release);
-    await cluster.raiseLevel();
-    await expectModelsToFollow();
-    await startApplication(currentBuild);
-    await expectModelsToFollow();
-    await applications.shift().nest.close();
+    await upgrade(release);
     await expectModelsToFollow();
 
     isWriting = false;
@@ -184,11 +189,12 @@ function testUpgradeFrom(commit, upgradeNodes) {
 
 const missingServers = missingNatsServer() ?? (await missingPostgres());
 
-for (const [{ name, commit }, way, upgradeNodes] of [
+for (const [earlier, way, upgrade] of [
   [newestRelease, 'a rolling upgrade', rollForwardAndBack],
   ...raisedReleasesWith(LEVEL_OF.replayWatches).map((one) => [one, 'a raise', stopAllAndStart]),
 ]) {
+  const { name, commit } = earlier;
   describeWith(missingHistory(commit) ?? missingServers, `${way} from release ${name}`, () =>
-    testUpgradeFrom(commit, upgradeNodes),
+    testUpgradeFrom(earlier, upgrade),
   );
 }

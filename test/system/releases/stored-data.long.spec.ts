@@ -55,6 +55,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
   const hasLevel5 = Number(featureLevel) >= 5;
   const hasLevel7 = Number(featureLevel) >= 7;
   const hasLevel8 = Number(featureLevel) >= 8;
+  const hasLevel11 = Number(featureLevel) >= 11;
   const isNewest = releaseName === newestRelease.name;
   const missing = missingHistory(commit) ?? missingServers;
 
@@ -344,6 +345,19 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         await expect(
           gathered.command('PatchContract', { name: 'final', terms: 'changed' }),
         ).rejects.toThrow('signed-is-final');
+      });
+
+    if (hasLevel11)
+      it('still enforces the conditional unique values and included children of the release', async () => {
+        const server = { vault: 'main', name: 'b' };
+        const versionOfVault = async () =>
+          (await client.query('GetVault', { vault: 'main' })).item.version;
+        await expect(client.command('PromoteServer', server)).rejects.toMatchObject({
+          details: { rule: 'unique' },
+        });
+        const version = await versionOfVault();
+        await client.command('DeleteServer', server);
+        expect(await versionOfVault()).toBeGreaterThan(version);
       });
 
     if (hasLevel3)

@@ -12,7 +12,7 @@ const { name, commit } = newestRelease;
 describeWith(missingHistory(commit), `the README of release ${name}`, () => {
   let folder: GuideFolder;
 
-  beforeAll(() => (folder = new GuideFolder()).start('--gather', '--nodes', '1'));
+  beforeAll(() => (folder = new GuideFolder()).start('--nodes', '1'));
   afterAll(() => folder.close());
 
   it('moves a tenant, and every command prints what is shown', async () => {

@@ -64,7 +64,7 @@ describeRaise([newestRaisedRelease], (old) => {
     await nodes.stop(...members);
     await cluster.start(newest);
     await nodes.stop('n1');
-    await nodes.launch('n1').says(/an earlier release runs on n2, n3 /);
+    await nodes.launch('n1').says(/an earlier release runs on n2, n3 .*cluster level --raise/);
     await nodes.stop('n1');
     await nodes.launch('n1', { program: newest.node }).ready();
 

@@ -4,6 +4,7 @@ import { expect, it } from '@jest/globals';
 import { LEVEL_OF, parseLogPosition } from '@metad/contract';
 import { eventually } from '../../../fixtures/eventually.js';
 import {
+  bridgingReleaseOf,
   buildRelease,
   currentBuild,
   newestRelease,
@@ -23,7 +24,7 @@ describeRaise(raisedReleasesWith(LEVEL_OF.pausedWrites), (old) => {
     await cluster.metactl(old.build, 'cluster pause-writes');
     await cluster.nodes.stop(...members);
     await cluster.start(currentBuild);
-    expect(await cluster.levelOn('n1')).toBe(LEVEL_OF.raisesDuringPause);
+    expect(await cluster.levelOn('n1')).toBe(newestRelease.featureLevel);
     await old.expectTenants();
     // A client would repeat the command until the pause ends.
     const command = { commandId: randomUUID(), data: { tenantId: 'refused', cell: 'eu-1' } };
@@ -52,7 +53,7 @@ describeRaise(raisedReleasesWith(LEVEL_OF.transactions), (old) => {
   it('ends its open transactions, each completely and once', async () => {
     const cluster = await old.found(members, WHOLE_LOG);
     // This client works with the nodes of both releases, and repeats its calls through the outage.
-    const client = await cluster.connect(await buildRelease(newestRelease.commit));
+    const client = await cluster.connect(await buildRelease(bridgingReleaseOf(old.release).commit));
     const rounds = groups.map(() => 0);
     let isWriting = true;
     const load = Promise.all(
