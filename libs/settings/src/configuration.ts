@@ -70,7 +70,7 @@ const archive = z.union([z.enum(['keep', 'off']), durationSchema], {
 const FLAT_FORM_REFUSAL =
   'must be "nested" or unset, because the flat form no longer exists. Port the programs that need ' +
   'it and remove METAD_FORM. To keep the schemas that the flat form used by default, set ' +
-  'METAD_TABLES=own (see docs/operations/upgrading.md#the-flat-form)';
+  'METAD_TABLES=own (see changelog/upgrading-before-0.11.md#the-flat-form)';
 
 /**
  * The validation schema and default value of each environment variable. Empty variables are treated
