@@ -334,22 +334,26 @@ describe('a cycle', () => {
   const ring = (count, shift) =>
     range(count).map((n) => guest('h-2', `g${n}`, (n + shift) % count, { port: n }));
 
-  async function createRing(count) {
-    const cluster = createCluster();
-    await cluster.apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
-    await cluster.command('Batch', { commands: ring(count, 0).slice(1).map(put) });
-    return { ...cluster, before: cluster.contents() };
-  }
-
   it('of more than 128 records is written if they share a partition', async () => {
-    const { apply, contents, before } = await createRing(129);
+    const { apply, contents, command } = createCluster();
+    await apply([host('h-2'), ...ring(129, 0).slice(0, 1)]);
+    await command('Batch', { commands: ring(129, 0).slice(1).map(put) });
     await apply(ring(129, 1));
-    expect(contents()).toEqual({ ...before, ...byId(ring(129, 1)) });
+    expect(contents()).toEqual(byId([host('h-2'), ...ring(129, 1)]));
   });
 
-  it('beyond the limit of a transaction is refused before anything is written', async () => {
-    const { apply, contents, before } = await createRing(1_001);
-    await expect(apply([host('h-3'), ...ring(1_001, 1)])).rejects.toThrow('batchCommandsMax');
+  it('of more than 128 records across partitions is refused before anything is written', async () => {
+    const spreadRing = (shift) => [
+      ...ring(129, shift).slice(0, 128),
+      guest('h-3', 'last', (128 + shift) % 129),
+    ];
+    const { apply, contents, command } = createCluster();
+    await apply([host('h-2'), host('h-3'), ...spreadRing(0).slice(128)]);
+    await command('Batch', { commands: spreadRing(0).slice(0, 128).map(put) });
+    const before = contents();
+    await expect(apply([host('h-1'), ...spreadRing(1)])).rejects.toThrow(
+      'across partitions, batchCommandsMax is 128',
+    );
     expect(contents()).toEqual(before);
   });
 

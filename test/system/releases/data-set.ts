@@ -246,9 +246,10 @@ export async function storeDataSet(
       accepted.push({ namespace, name, data, options, reply });
       return reply;
     };
-  const applyKind = async (declaration: object): Promise<void> => {
-    writeFileSync(join(cluster.nodes.folder, 'kind.json'), JSON.stringify(declaration));
-    await cluster.metactl(release, 'kind apply -f kind.json');
+  const applyKind = async (...declarations: object[]): Promise<void> => {
+    const documents = declarations.map((declaration) => JSON.stringify(declaration));
+    writeFileSync(join(cluster.nodes.folder, 'kinds.yaml'), documents.join('\n---\n'));
+    await cluster.metactl(release, 'kind apply -f kinds.yaml');
   };
   const prod = sendIn('prod');
 
@@ -288,7 +289,7 @@ export async function storeDataSet(
   }
   if (featureLevel >= 9) await storeLevel9Records(cluster, client.in('gathered'), applyKind);
   if (featureLevel >= 11) {
-    for (const kind of [vaultKind, serverKind]) await applyKind(kind);
+    await applyKind(vaultKind, serverKind);
     await cluster.nodes.settled();
     await storeLevel11Records(prod);
   }
