@@ -6,11 +6,10 @@ import type {
   ReadConsistencyLevel,
   CommandPrecondition,
 } from '@metad/contract';
-import type { Clock, Random } from '@metad/foundation';
+import type { Clock, Random, BackoffOptions } from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
-import type { BackoffOptions } from './call/backoff.js';
+import type { ReplyInboxOptions } from '@metad/wire';
 import type { CallReport, RetryReport } from './call/call-statistics.js';
-import type { ReplyInboxOptions } from './wire/reply-inboxes.js';
 
 export interface ClientOptions<
   Kind extends KindDeclaration = KindDeclaration,

@@ -22,7 +22,7 @@ import { Cluster, members } from './cluster.js';
 
 const earlier = releaseNamed('0.9');
 const { commit } = earlier;
-const missing = missingHistory(commit) ?? missingNatsServer() ?? (await missingPostgres());
+const missing = missingHistory(commit) ?? missingNatsServer() ?? missingPostgres();
 const VERSIONS = `SELECT projection, version FROM projection_version WHERE state = 'live' ORDER BY 1`;
 const SCRIPT = 'schema print --upgrade --level 10 --schema metad --role metad_node';
 const pauseMs = 50;

@@ -187,7 +187,7 @@ function testUpgradeFrom(earlier, upgrade) {
   });
 }
 
-const missingServers = missingNatsServer() ?? (await missingPostgres());
+const missingServers = missingNatsServer() ?? missingPostgres();
 
 for (const [earlier, way, upgrade] of [
   [newestRelease, 'a rolling upgrade', rollForwardAndBack],
