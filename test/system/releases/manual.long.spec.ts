@@ -1,6 +1,6 @@
 // Runs the unchanged examples, guides, broker roles and alerts of the newest release against the current
 // build. The release's own suites run them, in a copy of this checkout that has the release's files.
-import { spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -29,25 +29,25 @@ import {
   missingHistory,
   newestRelease,
 } from '../../fixtures/releases.js';
-import { runJest } from '../../run/jest.js';
 
 /** The release's suites that use these files, each with a pattern for the names of the tests that do so. */
 const SUITES = {
-  'test/system/docs/guides.long.spec.ts': '.',
-  'test/system/docs/operations-guides.long.spec.ts': '.',
-  'test/system/client/read-model/guide.long.spec.ts': '.',
-  'test/system/cli/declarative.spec.ts': 'what the guide shows',
-  'test/system/projection/sql.long.spec.ts': 'docs/guides/sql.md',
-  'test/system/cli/undo.spec.ts': 'docs/operations/undo.md',
-  'test/system/go/guide.long.spec.ts': '.',
-  'test/system/bucket/operations.long.spec.ts': 'deploy/nats/metad.conf',
-  'test/system/deploy/permissions.long.spec.ts': '.',
-  'test/system/transport/one-kind.long.spec.ts': '.',
-  // The flat form and `get --reveal` without its private inboxes each have an upgrade step.
-  'test/system/secrets/access.long.spec.ts':
-    '^(?!.*(flat form|with a warning if its user is denied))',
+  'test/system/docs/guides.spec.ts': '.',
+  'test/system/docs/guides/commands.spec.ts': '.',
+  'test/system/docs/guides/secrets.spec.ts': '.',
+  'test/system/docs/nest-path.spec.ts': '.',
+  'test/system/docs/operations-guides.spec.ts': '.',
+  'test/system/client/read-model/guide.spec.ts': '.',
+  'test/system/metactl/declarative.spec.ts': 'what the guide shows',
+  'test/system/projection/sql.spec.ts': 'docs/guides/sql.md',
+  'test/system/metactl/undo.spec.ts': 'docs/operations/undo.md',
+  'test/system/go/guide.spec.ts': '.',
+  'test/system/bucket/operations.spec.ts': 'deploy/nats/metad.conf',
+  'test/system/deploy/permissions.spec.ts': '.',
+  'test/system/transport/one-kind.spec.ts': '.',
+  'test/system/secrets/access.spec.ts': '.',
   'test/system/transport/account-import.spec.ts': '.',
-  'test/system/telemetry/observability.long.spec.ts': 'name only metrics and labels',
+  'test/system/telemetry/observability.spec.ts': 'name only metrics and labels',
 };
 
 /** These suites run once more with a round trip of 100 ms. They get their brokers from the fixtures. */
@@ -55,8 +55,8 @@ const DISTANT_SUITES = [
   ...['control-plane', 'go-router', 'managed-databases', 'read-models', 'shard-workers'].map(
     (example) => `examples/${example}/${example}.spec.ts`,
   ),
-  'test/system/docs/guides.long.spec.ts',
-  'test/system/go/guide.long.spec.ts',
+  'test/system/docs/guides.spec.ts',
+  'test/system/go/guide.spec.ts',
 ];
 
 const RELEASED_PATHS = [
@@ -66,13 +66,15 @@ const RELEASED_PATHS = [
   // These fixtures depend on the text of the broker's configuration.
   'test/fixtures/secured',
   // One of them generates the broker's roles with this.
-  'src/cli/setup',
+  'libs/setup',
+  // This one follows the pages in the order of the index.
+  'test/fixtures/manual-path.ts',
   'test/system',
 ];
 /** Jest compiles only the sources below its root, so links would not do for these. */
 const COPIED_PATHS = [
   ...['src', 'libs', 'migrations', 'tools', 'test', 'benchmark'],
-  ...['package.json', 'package-lock.json', 'tsconfig.json', 'jest.config.mjs'],
+  ...['package.json', 'package-lock.json', 'tsconfig.json', 'jest.config.mjs', '.swcrc'],
 ];
 /** Through these links, the suites start and pack the current build instead of building the copy. */
 const listLinkedPaths = () => [
@@ -107,66 +109,49 @@ function forwardMovedModules(root: string): void {
   }
 }
 
-function editSuites(root: string, edit: (text: string) => string): void {
+/** Jest compiles the suites to CommonJS, which has no top-level `await`. */
+function removeTopLevelAwaits(root: string): void {
   for (const path of [...exampleSuites(), ...Object.keys(SUITES)]) {
-    writeFileSync(join(root, path), edit(readFileSync(join(root, path), 'utf8')));
+    const suite = readFileSync(join(root, path), 'utf8');
+    writeFileSync(
+      join(root, path),
+      suite.replaceAll('await missingPostgres()', 'missingPostgres()'),
+    );
   }
 }
 
-/** Some of the release's suites use internal paths, which its manual does not show. */
-const replaceInternalPaths = (suite: string): string =>
-  suite
-    .replaceAll('dist/src/cli/metactl/main.js', 'src/cli/bin/metactl.mjs')
-    .replaceAll('@metad/kinds/custom', '@metad/kinds/typescript');
+/** The suites share the servers of the outer run, so their configuration has no global set-up. */
+const JEST_CONFIGURATION = `import { common, runOptions } from './jest.config.mjs';
+export default { ...common, ...runOptions, testMatch: ['**/*.spec.ts'] };`;
 
-/** On a busy machine, a suite's first request can come before its application listens. */
-const retryRefusedConnections = (suite: string): string =>
-  suite.replaceAll('curl --retry 9 ', '$&--retry-connrefused ');
-
-/** Follows the upgrade note that a script needs `--yes` to make the retention policy stricter. */
-const confirmRetention = (suite: string): string =>
-  suite
-    .replace("metactl('retention set --keep 30d'", "metactl('retention set --keep 30d --yes'")
-    .replace(
-      'const COMPLETIONS = {',
-      `$&
-    'retention set --keep 30d': '--yes',
-    'retention set --keep 30d --max-entries 5000000': '--yes',`,
-    );
-
-/** The rule that each of metad's own messages in the release's manual reports. */
-const RULES_BY_MESSAGE = {
-  'would lower it by': 'capacity',
-  'must name an existing': 'reference-exists',
-  'has the same domain': 'unique',
-  'has been dropped': 'dropped-field',
-};
-const CHECKS_BY_MESSAGE = {
-  'the tenant is there already': 'elsewhere',
-  'minReplicas must not exceed maxReplicas': 'replica-range',
-};
-
-/** Follows the upgrade note that `MetadExceptionFilter` replies with the rule's name instead of metad's message. */
-function expectNamesOfRules(root: string): void {
-  editSuites(root, (suite) => suite.replace('toThrow(/project main/)', "toThrow('parent-exists')"));
-  const reply = /\{"statusCode":422,"code":"RULE_VIOLATED"(?:,"message":"(.*)")?\}/g;
-  const withNames = (_reply: string, message = 'would lower it by'): string => {
-    const check = CHECKS_BY_MESSAGE[message];
-    const [, rule] =
-      Object.entries(RULES_BY_MESSAGE).find(([text]) => message.includes(text)) ?? [];
-    const names = check === undefined ? { rule } : { rule: 'check', check, message };
-    return JSON.stringify({ statusCode: 422, code: 'RULE_VIOLATED', ...names });
+/** Runs the tests of a suite whose names match a pattern, and returns Jest's results. */
+async function runSuite(root: string, path: string, names: string, roundTripMs: number) {
+  const results = join(mkdtempSync(join(root, 'results-')), 'results.json');
+  const args = [
+    join(currentBuild.root, 'node_modules/jest/bin/jest.js'),
+    ...['--config=released.config.mjs', '--runInBand', `--cacheDirectory=${join(root, 'cache')}`],
+    ...[
+      '--json',
+      `--outputFile=${results}`,
+      `--testNamePattern=${names}`,
+      '--runTestsByPath',
+      path,
+    ],
+  ];
+  const env = {
+    ...process.env,
+    // With UPDATE_GUIDES, the suites would accept any output.
+    UPDATE_GUIDES: '0',
+    // The release's fixtures spread the namespaces.
+    METAD_TEST_LAYOUT: 'spread',
+    TEST_ROUND_TRIP_MS: String(roundTripMs),
   };
-  const paths = git('ls-tree', '-r', '--name-only', commit, 'docs', 'examples');
-  for (const path of paths.filter((one) => one.endsWith('.md'))) {
-    const text = readFileSync(join(root, path), 'utf8')
-      .replace(reply, withNames)
-      .replace(
-        "code: 'RULE_VIOLATED' });\n  await http",
-        "code: 'RULE_VIOLATED', rule: 'capacity' });\n  await http",
-      );
-    writeFileSync(join(root, path), text);
-  }
+  const options = { cwd: root, env, timeout: suiteTimeoutMs, maxBuffer: 64 << 20 };
+  const output = await new Promise((resolve) => {
+    execFile(process.execPath, args, options, (_error, _out, err) => resolve(err));
+  });
+  if (!existsSync(results)) throw new Error(`Jest wrote no results:\n${output}`);
+  return JSON.parse(readFileSync(results, 'utf8')).testResults;
 }
 
 const missing =
@@ -183,9 +168,8 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
     for (const path of COPIED_PATHS) copy(currentBuild.root, path);
     for (const path of RELEASED_PATHS) copy(release.root, path);
     forwardMovedModules(root);
-    for (const edit of [replaceInternalPaths, retryRefusedConnections, confirmRetention])
-      editSuites(root, edit);
-    expectNamesOfRules(root);
+    removeTopLevelAwaits(root);
+    writeFileSync(join(root, 'released.config.mjs'), JEST_CONFIGURATION);
     for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
       symlinkSync(join(currentBuild.root, path), join(root, path));
@@ -201,18 +185,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
   ])(
     'pass %s with a round trip of %d ms',
     async (path, roundTripMs, names) => {
-      const { suites, error } = await runJest({
-        program: join(currentBuild.root, 'node_modules/jest/bin/jest.js'),
-        args: [
-          ...['--runInBand', '--reporters=summary', `--cacheDirectory=${join(root, 'cache')}`],
-          ...[`--testNamePattern=${names}`, '--runTestsByPath', path],
-        ],
-        cwd: root,
-        // With UPDATE_GUIDES, the suites would accept any output.
-        env: { UPDATE_GUIDES: '0', TEST_ROUND_TRIP_MS: String(roundTripMs) },
-        folder: mkdtempSync(join(root, 'results-')),
-      });
-      expect(error).toBeNull();
+      const suites = await runSuite(root, path, names, roundTripMs);
       expect(suites.map(({ message }) => message)).toEqual(['']);
       // A test that the release's suite skips, for example without Go, also counts as a failure.
       const statuses = suites

@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type * as ClientModule from '@metad/client';
 import { FEATURE_LEVELS } from '@metad/state-machine';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import type { MetactlRun } from '../../fixtures/cli/metactl.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
@@ -80,7 +81,7 @@ async function verifyAndRebuildHistory(): Promise<void> {
 
 describeWith(missingHistory(commit), `a rolling upgrade from release ${releaseName}`, () => {
   beforeEach(async () => {
-    cluster = await TestCluster.open({ nodes: members, database: true });
+    cluster = await TestCluster.open({ nodes: members, database: true, env: SPREAD });
     const build = await buildRelease(commit);
     earlier = build.node;
     for (const name of members) launch(name, 'earlier');
