@@ -138,6 +138,9 @@ const CATALOGS = /type (Commands|Queries|Events|KindRecords|AdminOperations)$/;
 /** The changelog tells the authors of mocks to add these members. */
 const ANNOUNCED_MEMBERS: string[] = [];
 
+/** The manual has the names of these removed options only for other things, such as a reconciler's `freeze`. */
+const NAMESAKES = /(Options\.strict|CacheOptions\.freeze)$/;
+
 /** Returns the name of the export, or that of the member, with which a line of `Exports` ends. */
 const lastNameOf = (line: string): string => line.split(/[ .]/).at(-1) ?? '';
 
@@ -189,7 +192,7 @@ describeWith(missingHistory(commit), `the documented exports of release ${name}`
       ]),
     );
     const kept = new Set(current.members);
-    expect(members.filter((line) => !kept.has(line))).toEqual([]);
+    expect(members.filter((line) => !kept.has(line) && !NAMESAKES.test(line))).toEqual([]);
   });
 
   // A program that creates such an object, for example as a mock, cannot know a new member.
