@@ -109,15 +109,17 @@ function forwardMovedModules(root: string): void {
   }
 }
 
-/** Jest compiles the suites to CommonJS, which has no top-level `await`. */
-function removeTopLevelAwaits(root: string): void {
-  for (const path of [...exampleSuites(), ...Object.keys(SUITES)]) {
-    const suite = readFileSync(join(root, path), 'utf8');
-    writeFileSync(
-      join(root, path),
-      suite.replaceAll('await missingPostgres()', 'missingPostgres()'),
-    );
-  }
+/** Jest compiles the suites to CommonJS, which has no top-level `await`, and in which it declares `jest`. */
+function adaptToCommonJs(root: string): void {
+  const replace = (path: string, text: string, replacement: string) => {
+    const file = join(root, path);
+    writeFileSync(file, readFileSync(file, 'utf8').replaceAll(text, replacement));
+  };
+  for (const path of [...exampleSuites(), ...Object.keys(SUITES)])
+    replace(path, 'await missingPostgres()', 'missingPostgres()');
+  const projects = 'test/system/client/package/nest-projects.ts';
+  replace(projects, 'const jest =', 'const jestOptions =');
+  replace(projects, '{ jest }', '{ jest: jestOptions }');
 }
 
 /** The suites share the servers of the outer run, so their configuration has no global set-up. */
@@ -168,7 +170,7 @@ describeWith(missing, `the examples and guides of release ${name}`, () => {
     for (const path of COPIED_PATHS) copy(currentBuild.root, path);
     for (const path of RELEASED_PATHS) copy(release.root, path);
     forwardMovedModules(root);
-    removeTopLevelAwaits(root);
+    adaptToCommonJs(root);
     writeFileSync(join(root, 'released.config.mjs'), JEST_CONFIGURATION);
     for (const path of listLinkedPaths().filter((one) => !RELEASED_PATHS.includes(one))) {
       rmSync(join(root, path), { recursive: true, force: true });
