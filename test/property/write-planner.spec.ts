@@ -186,7 +186,6 @@ function createCluster() {
     };
   return {
     state,
-    shared: nodes.shared,
     command,
     apply: withFile(applyDocuments),
     diff: withFile(diffDocuments),
@@ -335,19 +334,27 @@ describe('a cycle', () => {
   const ring = (count, shift) =>
     range(count).map((n) => guest('h-2', `g${n}`, (n + shift) % count, { port: n }));
 
-  it('beyond the limit of a transaction is refused before anything is written', async () => {
-    const count = 129;
-    const { apply, contents, command, shared } = createCluster();
-    await apply([host('h-2'), ...ring(count, 0).slice(0, 1)]);
-    await command('Batch', { commands: ring(count, 0).slice(1).map(put) });
+  it('of more than 128 records is written if they share a partition', async () => {
+    const { apply, contents, command } = createCluster();
+    await apply([host('h-2'), ...ring(129, 0).slice(0, 1)]);
+    await command('Batch', { commands: ring(129, 0).slice(1).map(put) });
+    await apply(ring(129, 1));
+    expect(contents()).toEqual(byId([host('h-2'), ...ring(129, 1)]));
+  });
+
+  it('of more than 128 records across partitions is refused before anything is written', async () => {
+    const spreadRing = (shift) => [
+      ...ring(129, shift).slice(0, 128),
+      guest('h-3', 'last', (128 + shift) % 129),
+    ];
+    const { apply, contents, command } = createCluster();
+    await apply([host('h-2'), host('h-3'), ...spreadRing(0).slice(128)]);
+    await command('Batch', { commands: spreadRing(0).slice(0, 128).map(put) });
     const before = contents();
-    await expect(apply([host('h-3'), ...ring(count, 1)])).rejects.toThrow(
-      'below feature level 11, batchCommandsMax is 128',
+    await expect(apply([host('h-1'), ...spreadRing(1)])).rejects.toThrow(
+      'across partitions, batchCommandsMax is 128',
     );
     expect(contents()).toEqual(before);
-    shared.featureLevel = 11;
-    await apply(ring(count, 1));
-    expect(contents()).toEqual({ ...before, ...byId(ring(count, 1)) });
   });
 
   it('is refused before anything is written if another record has one of its values', async () => {
