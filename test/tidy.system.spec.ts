@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
@@ -41,6 +42,25 @@ describe('the repository', () => {
       return values.length === 1 && name !== undefined && letters(name) !== letters(basename(path));
     });
     expect(misnamed).toEqual([]);
+  });
+
+  // Oxlint does not know that decorator metadata turns the types of parameters into values.
+  it('imports with `import type` what a file without decorators uses only as a type', () => {
+    const { stdout } = spawnSync(
+      join(ROOT, 'node_modules/.bin/oxlint'),
+      ['--config=test/type-imports.oxlintrc.json', '--format=json'],
+      { cwd: ROOT, encoding: 'utf8', maxBuffer: Infinity },
+    );
+    const files = JSON.parse(stdout).diagnostics.map(({ filename }) => filename);
+    expect(files.filter((path) => !/^\s*@[A-Z][\w.]*[(<]/m.test(read(path)))).toEqual([]);
+  });
+
+  // The metadata of a decorated method refers to its parameter types by name. `Request` and
+  // `Response` would then be the global classes, which make Node load its HTTP client at startup.
+  it('has no controller that imports Request or Response, instead of `* as express`', () => {
+    const controllers = sources.filter((path) => /^src\/.*\.controller\.ts$/.test(path));
+    const namedImport = /^import [^;]*\b(Request|Response)\s*[,}]/m;
+    expect(controllers.filter(containing(namedImport))).toEqual([]);
   });
 
   const pages = ['ARCHITECTURE.md', 'CONTRIBUTING.md', 'test/README.md'];

@@ -25,7 +25,7 @@ export const isNativeJsonParse = (parse: Parse): boolean =>
  * uses the function of a new V8 context, which is slower because each value must be copied.
  */
 export function findNativeJsonParse(): Parse {
-  // eslint-disable-next-line no-restricted-properties
+  // oxlint-disable-next-line no-restricted-properties
   const { parse } = JSON;
   if (isNativeJsonParse(parse)) return parse;
   const vm = (globalThis as Globals).process?.getBuiltinModule?.('node:vm');

@@ -41,12 +41,12 @@ export function mayMisreadEscapedKeys(nodeVersion: string): boolean {
  * `serve()` and the client leave the globals of an application alone, so no code may rely on it.
  */
 export function repairJsonParse(nodeVersion: string): void {
-  /* eslint-disable no-restricted-properties */
+  /* oxlint-disable no-restricted-properties */
   const { parse } = JSON;
   if (!mayMisreadEscapedKeys(nodeVersion) || !isNativeJsonParse(parse)) return;
   JSON.parse = (text, reviver): unknown =>
     reviver === undefined ? parseJson(`${text}`) : parse(text, reviver);
-  /* eslint-enable no-restricted-properties */
+  /* oxlint-enable no-restricted-properties */
 }
 
 /** Does not recurse, because the depth of a request is checked only after it has been parsed. */

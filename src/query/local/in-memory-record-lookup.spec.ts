@@ -84,6 +84,6 @@ describe('the outcome of a command', () => {
     expect(short).toEqual({ ...full, brief: true, events: [], record: null });
     const details = { rule: expect.any(String), position: expect.any(String), brief: true };
     expect(shortError).toMatchObject({ error: { code: 'NOT_FOUND' } });
-    expect((shortError?.['error'] as { details: object }).details).toEqual(details);
+    expect((shortError['error'] as { details: object }).details).toEqual(details);
   });
 });

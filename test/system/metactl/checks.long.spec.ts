@@ -53,7 +53,7 @@ describe('metactl check', () => {
   it('digest fails for a busy partition unless its recorded hashes are equal', async () => {
     const describePartitions = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
-      const { items } = describePartitions?.(node, body) as { items: { partition: number }[] };
+      const { items } = describePartitions(node, body) as { items: { partition: number }[] };
       const behind = node === 'n3' ? { appliedIndex: 39 } : {};
       return { items: items.map((item) => (item.partition === 2 ? { ...item, ...behind } : item)) };
     });

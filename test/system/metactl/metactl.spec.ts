@@ -145,7 +145,7 @@ describe('metactl cluster status', () => {
   it('exits with code 7 when a partition has no leader', async () => {
     const before = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
-      const { items } = before?.(node, body) as { items: { partition: number; role: string }[] };
+      const { items } = before(node, body) as { items: { partition: number; role: string }[] };
       return { items: items.map((i) => (i.partition === 1 ? { ...i, role: 'follower' } : i)) };
     });
     const status = await metactl('cluster', 'status');
@@ -158,7 +158,7 @@ describe('metactl cluster status', () => {
     expect(await metactl('check', 'digest')).toMatchObject({ code: 0, out: 'ok: digest\n' });
     const before = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
-      const { items } = before?.(node, body) as { items: { partition: number }[] };
+      const { items } = before(node, body) as { items: { partition: number }[] };
       const digest = node === 'n3' ? 'other' : 'd1g';
       return { items: items.map((i) => (i.partition === 2 ? { ...i, digest } : i)) };
     });

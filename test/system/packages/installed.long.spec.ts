@@ -50,16 +50,7 @@ describe('the packages @metad/server and metactl', () => {
       const licence = readFileSync(join(modules, name, 'LICENSE'), 'utf8');
       expect(licence).toMatch(/Apache License\s+Version 2\.0[^]*END OF TERMS AND CONDITIONS/);
     }
-    const tools = [
-      'typescript',
-      'oxfmt',
-      'oxlint',
-      'jest',
-      'eslint',
-      'esbuild',
-      '@swc',
-      '@nestjs/cli',
-    ];
+    const tools = ['typescript', 'oxfmt', 'oxlint', 'jest', 'esbuild', '@swc', '@nestjs/cli'];
     expect(tools.filter((name) => existsSync(join(modules, name)))).toEqual([]);
     const manifest = readFileSync(join(modules, 'metactl/package.json'), 'utf8');
     expect(JSON.parse(manifest)).not.toHaveProperty('dependencies');

@@ -88,7 +88,7 @@ describe('lists', () => {
 
   it('return a record in the same form as a lookup by key', async () => {
     const [item] = (await node.query('ListResources', { limit: 1 })).items ?? [];
-    const { tenantId, resourceId } = item?.['data'] as Record<string, unknown>;
+    const { tenantId, resourceId } = item['data'] as Record<string, unknown>;
     const found = await node.query('GetResource', { params: { tenantId, resourceId } });
     expect(item).toEqual(found.item);
     const tenant = await node.query('GetTenant', { params: { tenantId: 'acme' } });

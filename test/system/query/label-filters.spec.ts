@@ -58,7 +58,7 @@ async function found(params: Record<string, unknown>, after: string[] | null = n
   const request = { namespace: 'prod', params };
   const { text, values } = buildPageStatement(list as ListQuery, request, after, pageRows);
   const [row] = await query(`EXPLAIN (ANALYZE, FORMAT JSON) ${text}`, values);
-  const [{ Plan: plan }] = row?.['QUERY PLAN'] as [{ readonly Plan: Plan }];
+  const [{ Plan: plan }] = row['QUERY PLAN'] as [{ readonly Plan: Plan }];
   const all = steps(plan);
   return {
     names: all.map((step) => step['Node Type']),

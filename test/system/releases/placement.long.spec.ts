@@ -130,7 +130,7 @@ describeWith(missing, 'a cluster with a replication factor', () => {
     it('with its metactl', async () => {
       const status = await eventually('a status', () => oldMetactl('cluster status'));
       const [, user] = status['partitions'] as Row[];
-      expect([...(user?.['replicas'] as string[])].sort()).toEqual(holders);
+      expect([...(user['replicas'] as string[])].sort()).toEqual(holders);
       for (const check of ['health', 'digest']) {
         await eventually(`check ${check} succeeds`, () => oldMetactl(`check ${check}`));
       }

@@ -100,7 +100,7 @@ class Database implements SqlDatabase {
     if (name === 'move checkpoints') {
       this.writtenAt.push(this.clock.now());
       const count = this.answer();
-      if (count === 1) this.index = String((values?.[6] as number[])[0]);
+      if (count === 1) this.index = String((values[6] as number[])[0]);
       return { rows: [], count };
     }
     if (text.includes('FROM projection_version')) {

@@ -91,6 +91,7 @@ export class CheckpointPoller {
         // Back off without reporting the error. The projection processor uses the same database,
         // and already reports database failures.
         this.lookedAt = this.ports.clock.monotonic() + backOffMs(defaultBackOff, failures);
+        // oxlint-disable-next-line no-useless-assignment -- The next iteration reads the value.
         failures += 1;
       }
     }

@@ -99,6 +99,7 @@ export class RowIndex {
     const split = added - (mask + 1);
     let [stays, moves] = [NO_ROW, NO_ROW];
     for (let link = this.head(split), next: number; link !== NO_ROW; link = next) {
+      // oxlint-disable-next-line no-useless-assignment -- The rule misses the loop's update.
       next = this.next(link);
       if ((this.hashOf(link) & (mask * 2 + 1)) === added) {
         this.setNext(link, moves);

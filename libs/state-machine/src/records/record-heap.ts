@@ -178,6 +178,7 @@ export class RecordHeap {
     const { view } = chunk;
     for (let at = 0, next: number; this.chunks[number] === chunk; at = next) {
       invariant(at < chunk.end, 'scanning a chunk must find all of its live records');
+      // oxlint-disable-next-line no-useless-assignment -- The rule misses the loop's update.
       next = recordEndOffset(view, at + RECORD_PREFIX_BYTES);
       if (view.getUint32(at + TOMBSTONE_FIELD_OFFSET, true) === 0)
         this.move(view.getUint32(at, true));

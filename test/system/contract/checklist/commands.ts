@@ -260,7 +260,7 @@ export function commandsChapter(bench: () => Bench): void {
         dryRun: 'no',
         colour: 1,
       });
-      const fields = (error?.details['faults'] as { field: string }[]).map(({ field }) => field);
+      const fields = (error!.details['faults'] as { field: string }[]).map(({ field }) => field);
       expect(fields.sort()).toEqual([
         'colour',
         'commandId',
