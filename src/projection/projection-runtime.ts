@@ -1,13 +1,37 @@
+import { ERROR_CODES, MetadError } from '@metad/contract';
 import type { PartitionId, PeriodicTask } from '@metad/foundation';
-import type { ProjectionProcessor, RemoteLagMonitor } from '@metad/projection';
-import type { HistoryRetention } from './history/history-retention.js';
-import type { ProjectionJobRunner } from './jobs/projection-job-runner.js';
-import type { KindTableSynchronizer } from './kind-table-synchronizer.js';
-import { ProjectionComponentFactory } from './projection-component-factory.js';
+import {
+  DatabaseWentBack,
+  isCompiledInProjection,
+  openLiveProjectionVersions,
+  ProjectionProcessor,
+  RemoteLagMonitor,
+  retireForeignVersions,
+  startProjectionLagReporting,
+  type PgDatabase,
+  type ProjectionVersion,
+} from '@metad/projection';
+import { PositionCompacted } from '../events/event-source.js';
+import { HistoryRetention } from './history/history-retention.js';
+import { ProjectionJobRunner } from './jobs/projection-job-runner.js';
+import { KindTableSynchronizer } from './kind-table-synchronizer.js';
 import type { ProjectionSet, ProjectionEngineDependencies } from './projection-ports.js';
-import type { ProjectionSupervisor } from './projection-supervisor.js';
-import type { ProjectionPools } from './projection-connection.js';
-import type { SchemaMembership, ClusterLogIdentity } from './schema/schema-membership.js';
+import {
+  OPERATOR_PAUSE_STOP_REASON,
+  ProjectionSupervisor,
+  tablesMatchDeclarations,
+} from './projection-supervisor.js';
+import { isMissingSchemaObjectError } from './schema/projection-schema.js';
+import { SchemaMembership, type ClusterLogIdentity } from './schema/schema-membership.js';
+
+/** The schema that this node is opening, and the log from which its tables are written. */
+interface SchemaOpening {
+  readonly database: PgDatabase;
+  readonly schema: string;
+  readonly history: ClusterLogIdentity;
+  readonly projected: () => ProjectionSet;
+  readonly isWithdrawn: () => boolean;
+}
 
 /**
  * Signals once that the database has changed unexpectedly and must be reopened. The signal carries
@@ -82,38 +106,47 @@ export class ProjectionRuntime {
   }
 
   /**
-   * Starts all projections from their stored checkpoints. Rejects if the tables cannot be read; the
-   * caller must then still close the connection pools in `open`.
+   * Starts all projections from their stored checkpoints. Rejects if this node may not use the schema
+   * or the tables cannot be read; the caller must then still close the database.
    */
   static async begin(
-    open: ProjectionPools,
-    schema: string,
-    history: ClusterLogIdentity,
-    projected: () => ProjectionSet,
-    ports: ProjectionEngineDependencies,
-    isWithdrawn: () => boolean,
+    node: ProjectionEngineDependencies,
+    opening: SchemaOpening,
   ): Promise<ProjectionRuntime> {
+    const { database, schema, history, projected, isWithdrawn } = opening;
     const loss = new ReopenSignal();
-    const { database } = open;
-    const opening = { database, schema, history, projected, isWithdrawn, onLost: loss.declare };
-    const factory = await ProjectionComponentFactory.joinSchema(ports, opening);
-    const versions = await factory.openLiveTables();
+    // The tables of these projections are opened first. `KindTableSynchronizer` opens the others.
+    const compiledIn = projected().definitions.filter(isCompiledInProjection);
+    let writer: ProjectionProcessor | null = null;
+    const membership = await SchemaMembership.join(database, schema, history, {
+      ...node,
+      brings: compiledIn.map(({ name }) => name),
+      isWithdrawn,
+      onLost: loss.declare,
+      onWritersChanged: () => writer?.followWriters(),
+    });
+    const ports = addSchemaPorts(node, opening, membership, loss);
 
-    const { membership } = factory;
-    const supervisor = factory.createSupervisor();
-    const processor = factory.createProcessor(versions, supervisor);
-    const jobs = factory.createJobRunner(processor);
+    await retireForeignVersions(database, history.incarnation);
+    const versions = await openLiveProjectionVersions(database, compiledIn);
+    await membership.publishMatch(tablesMatchDeclarations(compiledIn, versions));
+    versions.forEach(ports.pause);
+
+    const supervisor = new ProjectionSupervisor(node, history.incarnation, database, membership);
+    const processor = createProcessor(ports, versions, membership, supervisor);
+    writer = processor;
+    const jobs = new ProjectionJobRunner({ ...ports, processor });
     // This is the last step that can reject, so no other component is left running if it does.
     await jobs.start();
     processor.start();
     membership.start();
 
-    const kinds = factory.createKindTableSynchronizer(processor, jobs, supervisor);
-    const definitions = () => projected().definitions;
-    supervisor.start(processor, jobs, definitions, (definition) => kinds.open(definition));
-    const remoteLag = factory.createRemoteLagMonitor(processor);
-    const freshness = factory.startLagReporting(processor, remoteLag);
-    const retention = factory.createHistoryRetention(processor, jobs);
+    const kinds = new KindTableSynchronizer({ ...ports, processor, jobs, supervisor }, compiledIn);
+    supervisor.start(processor, jobs, ports.definitions, (definition) => kinds.open(definition));
+    const partitions = () => findRemotePartitions(node);
+    const remoteLag = new RemoteLagMonitor({ ...ports, processor, partitions });
+    const freshness = startProjectionLagReporting({ ...ports, processor, remoteLag });
+    const retention = new HistoryRetention({ ...ports, processor, jobs });
     retention.start();
 
     const monitors = { supervisor, freshness, membership, retention };
@@ -142,4 +175,72 @@ export class ProjectionRuntime {
     // The supervisor's last check may have started a job in the meantime.
     await jobs.stop();
   }
+}
+
+/** Adds what depends on the open schema to the node's services. Each component takes its part of the result. */
+function addSchemaPorts(
+  node: ProjectionEngineDependencies,
+  { database, history, projected }: SchemaOpening,
+  membership: SchemaMembership,
+  loss: ReopenSignal,
+) {
+  const { incarnation, former = [], formerLayouts = [], forks = [] } = history;
+  return {
+    ...node,
+    database,
+    incarnation,
+    former,
+    formerLayouts,
+    forks,
+    projected,
+    definitions: () => projected().definitions,
+    sharing: () => membership.nodes,
+    needed: () => membership.needed,
+    writes: (partition: PartitionId) => membership.writes(partition),
+    pause: (version: ProjectionVersion) => {
+      if (membership.isPaused(version.name)) version.fault ??= OPERATOR_PAUSE_STOP_REASON;
+    },
+    isRemote: (partition: PartitionId) => !node.placement.isLocal(partition),
+    isUnreachable: (error: unknown) =>
+      error instanceof MetadError && ERROR_CODES[error.code].retryable,
+    isCompacted: (error: unknown) => error instanceof PositionCompacted,
+    /** Also has the database reopened if it has lost commits or schema objects. */
+    onTrouble: (reason: string, error: unknown) => {
+      node.onTrouble(reason, error);
+      if (error instanceof DatabaseWentBack || isMissingSchemaObjectError(error))
+        loss.declare(reason);
+    },
+  };
+}
+
+/** The processor reads this node's replicas, and those of other nodes only as the sole writer. */
+function createProcessor(
+  ports: ReturnType<typeof addSchemaPorts>,
+  versions: readonly ProjectionVersion[],
+  membership: SchemaMembership,
+  supervisor: ProjectionSupervisor,
+): ProjectionProcessor {
+  const { placement, source, isUnreachable } = ports;
+  return new ProjectionProcessor(
+    {
+      ...ports,
+      source: placement.localSource,
+      hasHistory: (partition) => placement.hasHistory(partition),
+      inspect: (version, incarnations) => supervisor.inspect(version, incarnations),
+      wholeReads: {
+        ...ports.wholeReads,
+        source,
+        isUnreachable,
+        isSoleWriter: () => membership.isSoleWriter,
+        requestSoleWriter: () => membership.requestSoleWriter(),
+      },
+    },
+    versions,
+  );
+}
+
+/** Includes the partitions that are being moved, because their local replica may receive no more entries. */
+function findRemotePartitions(node: ProjectionEngineDependencies): readonly PartitionId[] {
+  const { placement } = node;
+  return node.partitions().filter((one) => !placement.isLocal(one) || placement.isMoving(one));
 }

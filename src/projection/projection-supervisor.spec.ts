@@ -6,7 +6,7 @@ function setUp(nearerNode: string | null) {
   let [now, jobs] = [0, 0];
   const clock = { monotonic: () => now, after: () => () => undefined };
   const supervisor = new ProjectionSupervisor(
-    { clock, partitions: () => [] } as never,
+    { clock, partitions: () => [], hints: { subscribe: () => () => undefined } } as never,
     'abc',
     { run: async () => ({ rows: [], count: 0 }) } as never,
     { nearerNode, publishMatch: async () => undefined } as never,

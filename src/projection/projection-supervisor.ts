@@ -197,7 +197,7 @@ export class ProjectionSupervisor {
       if (what === 'switched') this.scheduleCheck();
       else if (what === 'linked') this.membership.checkSoleWriter();
     };
-    this.leave = ports.hints?.subscribe(onHint) ?? this.leave;
+    this.leave = ports.hints.subscribe(onHint);
   }
 
   async stop(): Promise<void> {
@@ -371,7 +371,7 @@ export class ProjectionSupervisor {
       const reached = processor.versions.map(
         (v) => processor.watermark(v.name)?.at(partition) ?? 0,
       );
-      this.ports.hold?.(partition, Math.min(...reached));
+      this.ports.hold(partition, Math.min(...reached));
     }
   }
 

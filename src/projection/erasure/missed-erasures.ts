@@ -54,7 +54,7 @@ export async function applyMissedErasures(
 ): Promise<void> {
   const { database, incarnation, processor, source } = ports;
   const live = processor.versions.find(({ name }) => name === 'history');
-  if (!live?.fault || !ports.erasures) return;
+  if (!live?.fault) return;
   const origin = await readTableOrigin(database, live.version);
   await endUnerasableRows(ports, origin);
   const indexes = hasFormerLayout(ports, origin.incarnation) ? null : origin.indexes;
@@ -124,7 +124,7 @@ export async function verifyErasures(
   throttle: ProjectionJobThrottle,
 ): Promise<VerificationReport> {
   const table = version.tables.find(({ shape }) => isHistoryTable(shape));
-  if (version.name !== 'history' || !table || !ports.erasures) return report;
+  if (version.name !== 'history' || !table) return report;
   const sought: SoughtErasure[] = [];
   for (const { partition, index: reached } of report.partitions) {
     // Damaged rows can name a partition that does not exist. Such rows have no checkpoint.

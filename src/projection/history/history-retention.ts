@@ -14,12 +14,14 @@ import { PositionCompacted } from '../../events/event-source.js';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import type { ProjectionJobRunner } from '../jobs/projection-job-runner.js';
 import { trimRetainedHistory } from '../jobs/retained-history.js';
+import type { ProjectionEngineDependencies } from '../projection-ports.js';
 import type { Lineage } from './former-layouts.js';
 import { publishSnapshotHorizon } from './snapshot-horizon.js';
 
 interface HistoryRetentionDependencies
   extends
     Lineage,
+    Pick<ProjectionEngineDependencies, 'placement' | 'trimPoint'>,
     Pick<
       ProjectionJobDependencies,
       'database' | 'processor' | 'source' | 'clock' | 'partitions' | 'onTrouble'
@@ -27,9 +29,6 @@ interface HistoryRetentionDependencies
   readonly jobs: ProjectionJobRunner;
   /** Returns true if this node writes the partition's rows. */
   writes(partition: PartitionId): boolean;
-  /** Returns false while this node's replica may still receive the base from another replica. */
-  hasHistory(partition: PartitionId): boolean;
-  trimPoint?(partition: PartitionId): number;
 }
 
 /** Returns true if a step has only collided with another writer or with a newer horizon. */
@@ -71,7 +70,11 @@ export class HistoryRetention {
           return await receiveRecords((await ports.source.recordsAt(partition, index)).records);
         } catch (error) {
           const hasMoved = ports.source.horizon(partition).index > index;
-          const isLost = !hasMoved && ports.hasHistory(partition);
+          // A new replica may still receive the base from another one. A sole writer without a
+          // replica has asked a complete one.
+          const { placement } = ports;
+          const isFinal = !placement.isLocal(partition) || placement.hasHistory(partition);
+          const isLost = !hasMoved && isFinal;
           if (error instanceof PositionCompacted && isLost) return null;
           throw error;
         }
@@ -122,8 +125,8 @@ export class HistoryRetention {
     if (!live || (live.fault && live.fault.kind !== 'paused')) return 0;
     let trimmed = this.trimmed.get(live);
     if (!trimmed) this.trimmed.set(live, (trimmed = new Map<PartitionId, number>()));
-    const { index, at } = ports.source.horizon(partition);
-    const horizon = { index: ports.trimPoint?.(partition) ?? index, at };
+    const { at } = ports.source.horizon(partition);
+    const horizon = { index: ports.trimPoint(partition), at };
     if (trimmed.get(partition) === horizon.index) return 0;
     if (!trimmed.has(partition)) await publishSnapshotHorizon(ports, live, partition);
     let deleted = 0;

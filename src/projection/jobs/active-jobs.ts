@@ -94,9 +94,7 @@ export class ActiveJobs {
 
   /** Runs a stored roll-out in the background. */
   launchRollOut(job: Job): void {
-    const { peers } = this.ports;
-    if (!peers) return;
-    const rollOut = new RollingRebuild(job, { ...this.ports, peers });
+    const rollOut = new RollingRebuild(job, this.ports);
     this.rollOuts.set(job.jobId, rollOut);
     this.track(rollOut.ended, () => this.rollOuts.delete(job.jobId));
   }

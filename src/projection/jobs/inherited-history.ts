@@ -41,7 +41,7 @@ export async function findInheritedHistory(
   const checkpoint = indexes.get(partition);
   if (checkpoint === undefined || builder === ports.incarnation || hasFormerLayout(ports, builder))
     return null;
-  const forgottenThrough = (await ports.erasures?.(partition))?.forgottenThrough ?? 0;
+  const { forgottenThrough } = await ports.erasures(partition);
   const snapshot = await source.atSnapshot(partition);
   if (snapshot === null) return null;
   if (checkpoint < Math.min(forgottenThrough, snapshot.index)) {

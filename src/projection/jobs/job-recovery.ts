@@ -70,7 +70,7 @@ export class JobRecovery {
       const hasOwner =
         job.node === node
           ? this.active.find(job.jobId) !== undefined
-          : (peers?.names() ?? this.ports.sharing()).includes(job.node);
+          : peers.names().includes(job.node);
       if (!hasOwner && !this.active.isStopped) await this.endAbandoned(job, 'failed');
     }
   }

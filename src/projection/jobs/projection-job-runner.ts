@@ -111,19 +111,16 @@ export class ProjectionJobRunner {
   ): Promise<Job> {
     this.lookup.requireDefinition(projection);
     const { peers, node } = this.ports;
-    const others = peers && (await findNodesWithOtherSchemas(peers, node, this.ports.sharing()));
-    if (others?.length === 0) return this.rebuild(projection, options, undefined, group);
+    const others = await findNodesWithOtherSchemas(peers, node, this.ports.sharing());
+    if (others.length === 0) return this.rebuild(projection, options, undefined, group);
     // Roll-outs advance independently, so several of them would rebuild several nodes at once.
     if (group)
       throw new MetadError(
         'INVALID_ARGUMENT',
         'the field with excludes allNodes, unless all nodes share one schema',
       );
-    if (!others || this.active.hasRollOutFor(projection)) {
-      const why = others
-        ? 'is already being rebuilt on all nodes'
-        : 'cannot be rebuilt on all nodes: this node cannot send requests to other nodes';
-      throw new MetadError('RULE_VIOLATED', `${projection} ${why}`, {
+    if (this.active.hasRollOutFor(projection)) {
+      throw new MetadError('RULE_VIOLATED', `${projection} is already being rebuilt on all nodes`, {
         rule: 'one-job-per-projection',
       });
     }
@@ -304,7 +301,7 @@ export class ProjectionJobRunner {
   async elsewhere(jobId: string): Promise<{ ask(verb: string): Promise<object> } | null> {
     const { node, peers } = this.ports;
     const job = await loadJob(this.ports.database, jobId);
-    if (!job || !peers || job.node === node || !isJobUnfinished(job)) return null;
+    if (!job || job.node === node || !isJobUnfinished(job)) return null;
     return { ask: (verb) => peers.ask(job.node, 'job', verb, { jobId }) };
   }
 

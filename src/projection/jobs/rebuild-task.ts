@@ -181,7 +181,7 @@ export class RebuildTask implements JobTask {
       repairFurtherViews(ports.database, rebuilder.version.definition),
     );
     const areCheckpointsEqual = await rebuilder.activate();
-    this.ports.hints?.publish({ what: 'switched', partitions: [] });
+    this.ports.hints.publish({ what: 'switched', partitions: [] });
     if (lostHistoryRows) {
       const reason = `after the ${this.job.kind}, history lacks ${lostHistoryRows} rows of version ${replaced}`;
       this.ports.onTrouble(reason, null);

@@ -1,5 +1,5 @@
 import { SYSTEM_PARTITION } from '@metad/contract';
-import { PeriodicTask, type Clock, type PartitionId } from '@metad/foundation';
+import { PeriodicTask, type PartitionId } from '@metad/foundation';
 import {
   currentDatabaseTimeSql,
   PgDatabase,
@@ -9,7 +9,7 @@ import {
 import type { FormerLayout, SystemState } from '@metad/state-machine';
 import { supersedes } from '@metad/raft';
 import { Raw } from '@metad/projection/typeorm';
-import type { ProjectionSettings, ReplicaPlacementView } from '../projection-ports.js';
+import type { ProjectionEngineDependencies, ProjectionSettings } from '../projection-ports.js';
 import { AvailableWriters } from './available-writers.js';
 import { chooseStandIn } from './choose-stand-in.js';
 import { DatabaseDistances } from './database-distances.js';
@@ -55,15 +55,12 @@ class SchemaOfAnother extends Error {
   }
 }
 
-interface RegisterPorts {
-  readonly node: string;
-  readonly clock: Clock;
-  leaderOf(partition: PartitionId): string | null;
-  /** If omitted, every node holds every partition. */
-  readonly placement?: Pick<ReplicaPlacementView, 'isLocal' | 'standIns'> | undefined;
+interface RegisterPorts extends Pick<
+  ProjectionEngineDependencies,
+  'node' | 'clock' | 'leaderOf' | 'placement' | 'hints' | 'canTakeOver' | 'mayLead' | 'onTrouble'
+> {
   /** Names of the projections that are defined in this node's code. */
   readonly brings: readonly string[];
-  onTrouble(reason: string, error: unknown): void;
   /**
    * Called when this node may no longer use the PostgreSQL schema, because another cluster has
    * taken it over or it requires a newer release.
@@ -71,14 +68,8 @@ interface RegisterPorts {
   onLost(reason: string): void;
   /** Returns true while this node has withdrawn from the database. See `DatabaseLinkMonitor`. */
   isWithdrawn(): boolean;
-  /** Returns true if this node can do the work of a distant node. */
-  canTakeOver(): boolean;
-  /** Returns true if a node, which may be this one, is not known to be down, draining or slow. */
-  mayLead(node: string): boolean;
   /** Called when this node may have gained or lost partitions to write. */
   onWritersChanged(): void;
-  /** Called once this node's request for a sole writer can be read by the other nodes. */
-  onSoleWriterRequested?(): void;
 }
 
 /**
@@ -229,7 +220,10 @@ export class SchemaMembership {
   requestSoleWriter(): void {
     this.unstoredRequests += 1;
     if (!this.extendSoleWriter(soleWriterMs)) return;
-    void this.refreshOrReport().then(() => this.ports.onSoleWriterRequested?.());
+    // The other nodes can read the request only after the heartbeat has stored it.
+    void this.refreshOrReport().then(() =>
+      this.ports.hints.publish({ what: 'linked', partitions: [] }),
+    );
   }
 
   /** Reads the schema's state at once, because another node may have asked for a sole writer. */
@@ -246,7 +240,7 @@ export class SchemaMembership {
   isAssigned(partition: PartitionId): boolean {
     const { node, placement } = this.ports;
     if (this.isKept) return false;
-    if (partition !== SYSTEM_PARTITION && placement?.isLocal(partition) === false) return false;
+    if (partition !== SYSTEM_PARTITION && !placement.isLocal(partition)) return false;
     const writer = this.findWriter(partition);
     if (writer !== undefined) return writer === node;
     // A withdrawn node keeps the partitions that nobody else can write, such as those of its own tables.
@@ -265,7 +259,7 @@ export class SchemaMembership {
 
   /** Returns why no node can write a partition's rows, or null if some node can. */
   whyUnwritten(partition: PartitionId): string | null {
-    const replicas = this.ports.placement?.standIns(partition) ?? null;
+    const replicas = this.ports.placement.standIns(partition);
     if (replicas === null || this.hasSoleWriter) return null;
     const isConnected = (one: string | null): boolean =>
       one === this.ports.node || (one !== null && this.others.has(one));
@@ -310,8 +304,8 @@ export class SchemaMembership {
   }
 
   private standIns(partition: PartitionId): readonly string[] {
-    const placement = partition === SYSTEM_PARTITION ? undefined : this.ports.placement;
-    return placement?.standIns(partition) ?? this.nodes;
+    if (partition === SYSTEM_PARTITION) return this.nodes;
+    return this.ports.placement.standIns(partition) ?? this.nodes;
   }
 
   /** Returns true if there was no sole writer before. */
