@@ -8,7 +8,7 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
  * sent so far.
  */
 const [, , servers = '', library = '', connectionCount, maxStaleMs] = process.argv;
-const options = maxStaleMs === undefined ? {} : { maxStaleMs: Number(maxStaleMs) };
+const options = { maxStaleMs: Number(maxStaleMs) };
 const { MetadClient: Client } = (await import(library)) as { MetadClient: typeof MetadClient };
 const connections: NatsConnection[] = [];
 const clients: MetadClient[] = [];

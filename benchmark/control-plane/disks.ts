@@ -1,6 +1,5 @@
-import assert from 'node:assert/strict';
 import type { MetadClient } from '@metad/client';
-import { fillInBatches, recordsPerBatch } from './filled-kinds.js';
+import { fillInBatches } from './filled-kinds.js';
 
 export const DISK = {
   kind: 'disk',
@@ -23,15 +22,3 @@ export const putDisks = (metad: MetadClient, records: number, extraGb = 0): Prom
     slot: `s${slot}`,
     sizeGb: slot + extraGb,
   }));
-
-/** Checks that 100 evenly spread records store the computed field. */
-export async function checkExpandedDisks(metad: MetadClient, records: number): Promise<void> {
-  for (let slot = 0; slot < recordsPerBatch; slot += 1) {
-    const key = {
-      rack: `r${Math.floor((slot * records) / recordsPerBatch ** 2)}`,
-      slot: `s${slot}`,
-    };
-    const { item } = await metad.query<string>('GetDisk', key, { consistency: 'linearizable' });
-    assert.deepEqual(item?.['data'], { ...key, sizeGb: slot, sizeMb: slot * 1024 });
-  }
-}

@@ -3,14 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadClient } from '@metad/client';
 import type { KindStatus } from '@metad/contract';
 import type { MetadServers } from '../peers/metad/servers.js';
-import { nodeNameOfRecord, tenantOf, tenants } from '../peers/metad/client.js';
-import { namespace } from '../peers/metad/records.js';
 
-export const recordsPerBatch = 100;
+const recordsPerBatch = 100;
 const batchesAtOnce = 8;
 
 /** Calls `work` with each number below `count`, with at most `atOnce` calls outstanding. */
-export async function repeatConcurrently(
+async function repeatConcurrently(
   count: number,
   atOnce: number,
   work: (at: number) => Promise<unknown>,
@@ -38,24 +36,6 @@ export function fillInBatches(
   });
 }
 
-/** Creates records like those of the load generator, but much faster, and lifts their quota. */
-export async function fillItems(servers: MetadServers, records: number): Promise<void> {
-  const quota = { records: 2 * records, recordBytes: 2 ** 30 };
-  await servers.admin('_any', 'quota', 'set', { namespace, quota });
-  const metad = await MetadClient.connect({
-    servers: servers.natsUrl,
-    namespace,
-    timeoutMs: 60_000,
-  });
-  const dataOf = (batch: number, at: number): object => {
-    const record =
-      (Math.floor(batch / tenants) * recordsPerBatch + at) * tenants + (batch % tenants);
-    const [tenantId, node] = [tenantOf(record), nodeNameOfRecord(record)];
-    return { tenantId, resourceId: `r${record}`, node, value: String(record).padEnd(256, 'v') };
-  };
-  await fillInBatches(metad, 'PutItem', records, dataOf).finally(() => metad.close());
-}
-
 /** Applies a declaration, and returns the duration of the change in seconds. */
 export async function timeKindChange(
   metad: MetadClient,
@@ -77,11 +57,3 @@ export async function sumOfTerms(servers: MetadServers): Promise<number> {
   const reply = await servers.admin('n1', 'partition', 'describe');
   return (reply as { items: { term: number }[] }).items.reduce((sum, { term }) => sum + term, 0);
 }
-
-/** The kind to which the benchmark's referrers refer. */
-export const TARGET = { kind: 'plan', about: 'A target', key: ['plan'] };
-
-export const createPlans = (metad: MetadClient, count: number): Promise<void> =>
-  repeatConcurrently(count, 256, (at) =>
-    metad.command<string>('PutPlan', { plan: `r${at}` }, { brief: true }),
-  );

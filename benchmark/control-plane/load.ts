@@ -3,11 +3,6 @@ import type { KindHandle, KindRecord, AnyKindDeclaration } from '@metad/client';
 import { SystemUnderTest } from '../load/system-under-test.js';
 import type { BenchKind } from '../peers/metad/records.js';
 import type { MetadServers } from '../peers/metad/servers.js';
-import type { LoadResult } from '../load/load-plan.js';
-import { formatLoadResult } from '../load/rounds.js';
-import { runLoad } from '../load/run-load.js';
-import { connectMetad } from '../peers/metad/client.js';
-import type { PeerClient } from '../peers/peer.js';
 
 export const PLAN = { arrival: { kind: 'closed', outstanding: 256 }, valueBytes: 256 } as const;
 
@@ -51,25 +46,5 @@ export async function readRecords<K extends AnyKindDeclaration>(
     return records;
   } finally {
     await cache.close();
-  }
-}
-
-/** Inserts the records from number `first` on, and repeats the puts that fail. */
-export async function insertRecords(
-  servers: MetadServers,
-  kind: BenchKind,
-  first: number,
-  records: number,
-): Promise<LoadResult> {
-  const { address } = servers;
-  const client = await connectMetad({ ...address, settings: { ...address.settings, kind } });
-  const insert: PeerClient['insert'] = (at, value, done) => client.insert(first + at, value, done);
-  const plan = { ...PLAN, operation: 'insert', records, warmupSeconds: 0, seconds: 0 } as const;
-  try {
-    const result = await runLoad({ ...client, insert }, { ...plan, serverPids: servers.pids() });
-    console.log(`  ${kind} from ${first}: ${formatLoadResult(result)}`);
-    return result;
-  } finally {
-    await client.close();
   }
 }

@@ -101,9 +101,14 @@ export async function startBill(
     },
   });
 
-  // Release 0.10 rejects the option `isolate`.
-  const scope = { over: '_all', ...(isolate && { isolate }) } as const;
-  @ReadModel({ name: 'bill', version: 1, entities: [Line], needs: 'history', ...scope })
+  @ReadModel({
+    name: 'bill',
+    version: 1,
+    entities: [Line],
+    needs: 'history',
+    over: '_all',
+    isolate,
+  })
   @EventsHandler(ResourceAssigned)
   class Bill {
     async handle(

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const callEveryMs = 20;
 /** A call counts as slow if it fails or takes longer than this. */
-export const slowCallMs = 250;
+const slowCallMs = 250;
 
 /** Resolves with true if the call has succeeded. */
 export type Call = (number: number) => Promise<boolean>;

@@ -20,7 +20,7 @@ const drainMsMax = 120_000;
 export async function projection(options: VersusOptions): Promise<FigureReport> {
   let servers: MetadServers | null = null;
   const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
-    servers = await startMetad({ tables: 'shared', ...options, projections: true, directory });
+    servers = await startMetad({ ...options, projections: true, directory });
     return servers;
   });
   try {

@@ -6,23 +6,9 @@ import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import type { VersusOptions } from './versus.js';
 
-/** Both of the full `ages`, in moves, are enough to fill the deduplication table. */
-const FULL = {
-  placements: 30_000,
-  moves: 60_000,
-  ages: [300_000, 900_000],
-  afterSnapshot: 5_000,
-  rounds: 3,
-};
-const QUICK = {
-  placements: 1_000,
-  moves: 1_000,
-  ages: [1_000, 3_000],
-  afterSnapshot: 100,
-  rounds: 1,
-};
+const FULL = { placements: 30_000, moves: 60_000, rounds: 3 };
+const QUICK = { placements: 1_000, moves: 1_000, rounds: 1 };
 
-const CURRENT_JOBS = ['rebuild --current', 'verify --current'];
 const STEPS = [
   'rebuild --all',
   'rebuild history',
@@ -31,7 +17,8 @@ const STEPS = [
   'rebuild placement --source log',
   'copy placement',
   'verify --all',
-  ...CURRENT_JOBS,
+  'rebuild --current',
+  'verify --current',
 ];
 
 /** Times the jobs of `metactl projection` on idle nodes, beside PostgreSQL's copies of the tables. */
@@ -53,34 +40,6 @@ export function rebuild(options: VersusOptions): Promise<FigureReport> {
     ];
     const note = `${size.placements} placements, ${size.moves} moves, three nodes; medians of ${rounds}`;
     return { what: 'rebuild', machine: describeMachine(), note, rows };
-  });
-}
-
-/**
- * Times the jobs with `--current` at two lengths of one log. To write that log quickly, the cluster
- * has one node, and the history, which these jobs do not read, is paused.
- */
-export function rebuildAsLogGrows(options: VersusOptions): Promise<FigureReport> {
-  const size = options.quick ? QUICK : FULL;
-  const { rounds = size.rounds } = options;
-  return PlacementCluster.run({ ...options, members: 1 }, async (cluster) => {
-    await cluster.metactl('projection', 'pause', 'history');
-    await cluster.place(size.placements);
-    // Without this round, only the shorter log would pay for compiling the jobs' code.
-    await timeSteps(cluster, CURRENT_JOBS, 1);
-    const times: Figure[] = [];
-    for (const moves of size.ages) {
-      // The jobs also replay the entries after the newest snapshot, whose number would be left to chance.
-      await cluster.moveUntil(moves - size.afterSnapshot);
-      await cluster.takeSnapshot();
-      await cluster.moveUntil(moves);
-      for (const time of await timeSteps(cluster, CURRENT_JOBS, rounds))
-        times.push({ ...time, name: `${moves}: ${time.name}` });
-    }
-    const [short, long] = size.ages;
-    const ratios = CURRENT_JOBS.map((job) => ratioOf(times, `${long}: ${job}`, `${short}: ${job}`));
-    const note = `${size.placements} placements, one node, the history paused; medians of ${rounds}`;
-    return { what: 'rebuild-age', machine: describeMachine(), note, rows: [...times, ...ratios] };
   });
 }
 

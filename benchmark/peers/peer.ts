@@ -1,3 +1,6 @@
+// To add a store, implement `PeerClient` and a function that starts its servers. Register them in
+// clients.ts and servers.ts, and add the store's guarantees to the method in docs/benchmarks.md.
+
 /**
  * A peer is a replicated key-value store that the benchmark compares. Each
  * peer consists of servers, which the harness starts, and a client that runs in a load process.

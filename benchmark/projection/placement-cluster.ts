@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MetadClient } from '@metad/client';
-import { parseLogPosition } from '@metad/contract';
 import { seededRandom } from '@metad/foundation';
 import { currentBuild, type Build } from '../../test/cluster/process/release-builds.js';
 import { forEachConcurrently } from '../../tools/demo/control-plane.js';
@@ -73,14 +72,6 @@ export class PlacementCluster {
     const data = this.nextMove();
     await this.client.command('PatchPlacement', data, { brief: true });
     return data.cell;
-  }
-
-  /** Lets n1 take a snapshot of the namespace's partition. */
-  async takeSnapshot(): Promise<void> {
-    const { position } = await this.client.query('GetCell', { cell: 'cell-0' });
-    const [partition] = parseLogPosition(position).indexes.keys();
-    const reply = await this.servers.admin('n1', 'backup', 'snapshot', { partition }, 60_000);
-    assert.deepEqual(reply, {});
   }
 
   private nextMove(): Assignment {

@@ -38,7 +38,10 @@ const LOADS = new Map<string, CompareBuilds>([
 
 export const BASELINE_LOADS = [...LOADS.keys()];
 
-/** Compares this build with another one in alternating rounds. The results are only printed. */
+/**
+ * Compares this build with another one in alternating rounds. The results are only printed. Each build
+ * runs with its own V8 flags. Both clusters start at the same time, and are measured in a fixed order.
+ */
 export async function baseline(options: VersusOptions, other: string): Promise<void> {
   const { load = 'commands' } = options;
   const names = load === 'all' ? BASELINE_LOADS : load.split(',');

@@ -11,7 +11,7 @@ const outstanding = 256;
 
 /**
  * Compares the rebuilds of a read model over all namespaces by the clients of both builds, on the nodes of
- * this build. The baseline must be release 0.10 or later, and its model is never isolated.
+ * this build. The baseline's model is never isolated.
  */
 export function compareModelRebuilds(builds: Builds, options: VersusOptions): Promise<string[]> {
   const events = options.quick ? 10_000 : 100_000;

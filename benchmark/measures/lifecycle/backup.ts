@@ -2,7 +2,6 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { peakResidentBytes } from '../../load/processor-use.js';
 import { SystemUnderTest } from '../../load/system-under-test.js';
 import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
@@ -51,7 +50,7 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
     await making;
     const madeMs = performance.now() - startedAt;
     without.push(await rate(), await rate());
-    const { readyMs } = await restoreAndStart(servers, place);
+    const readyMs = await restoreAndStart(servers, place);
     const row = (name: string, unit: string, value: number) => ({ name, unit, value });
     const rows = [
       row('commands without a backup', 'commands/s', Math.round(mean(without))),
@@ -67,39 +66,22 @@ export async function backup(options: VersusOptions): Promise<FigureReport> {
   }
 }
 
-export function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
+function createBackup({ natsUrl }: MetadServers, place: string): Promise<unknown> {
   const args = [programOf('libs/metactl/src/main.js'), 'backup', 'create', place];
   return run(process.execPath, args, { env: { ...process.env, NATS_URL: natsUrl } });
 }
 
-/**
- * Stops all nodes, and restores one. Returns the peak memory of `metad restore`, and the times from
- * its start until it ends and until the node is ready.
- */
-export async function restoreAndStart(
-  servers: MetadServers,
-  place: string,
-  ...flags: string[]
-): Promise<Record<'restoreMs' | 'readyMs' | 'peakBytes', number>> {
+/** Stops all nodes, and restores one. Returns the time from the start of `metad restore` until the node is ready. */
+async function restoreAndStart(servers: MetadServers, place: string): Promise<number> {
   await Promise.all(servers.nodes.map((node) => node.stop()));
   const node = servers.another('r1');
   const startedAt = performance.now();
   const to = ['--data-dir', node.dataDirectory, '--node', node.name, '--members', node.name];
-  const restoring = run(process.execPath, [
-    programOf('src/main.js'),
-    'restore',
-    place,
-    ...to,
-    ...flags,
-  ]);
-  const { pid = 0, stderr } = restoring.child;
-  stderr?.pipe(process.stderr);
-  let peakBytes = 0;
-  const sampler = setInterval(() => (peakBytes = Math.max(peakBytes, peakResidentBytes(pid))), 100);
-  await restoring.finally(() => clearInterval(sampler));
-  const restoreMs = performance.now() - startedAt;
+  const restoring = run(process.execPath, [programOf('src/main.js'), 'restore', place, ...to]);
+  restoring.child.stderr?.pipe(process.stderr);
+  await restoring;
   await node.start(startMsMax);
-  return { restoreMs, readyMs: performance.now() - startedAt, peakBytes };
+  return performance.now() - startedAt;
 }
 
 const mean = (values: readonly number[]): number =>

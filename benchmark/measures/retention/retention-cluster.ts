@@ -5,8 +5,8 @@ import type { Arrival, LoadResult } from '../../load/load-plan.js';
 import { SystemUnderTest } from '../../load/system-under-test.js';
 import { startMetad, type MetadOptions, type MetadServers } from '../../peers/metad/servers.js';
 
-export const records = 10_000;
-export const valueBytes = 256;
+const records = 10_000;
+const valueBytes = 256;
 const trimMsMax = 120_000;
 
 /** A cluster of three nodes whose retention policy the benchmark switches on and off. */

@@ -10,7 +10,7 @@ import type { VersusOptions } from '../versus.js';
 import { RetentionCluster } from './retention-cluster.js';
 
 /** The shortest period that a policy allows. It has the most trims per command. */
-export const periodSeconds = 8;
+const periodSeconds = 8;
 const arrival = { kind: 'closed', outstanding: 256 } as const;
 const defaultRounds = 2;
 /** A busy node rests for up to a minute after a pass, so a shorter round could miss its cost. */

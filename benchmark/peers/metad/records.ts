@@ -16,11 +16,6 @@ export const namespace = 'bench';
 
 const key = ['tenantId', 'resourceId'] as const;
 const itemFields = { node: { type: 'text' }, value: { type: 'text' } } as const;
-const referrer = {
-  key,
-  fields: { ...itemFields, node: { type: 'id' } },
-  references: [{ kind: 'plan', by: ['node'] }],
-} as const;
 
 /** The benchmark's applied kinds, in the format that `metactl kind apply` takes. */
 export const declarations = {
@@ -30,41 +25,6 @@ export const declarations = {
     key,
     fields: itemFields,
     indexes: ['node'],
-  },
-  credential: {
-    kind: 'credential',
-    about: 'An item with a secret value',
-    key,
-    fields: { ...itemFields, value: { type: 'text', maxLength: 65_536, secret: true } },
-    indexes: ['node'],
-  },
-  note: {
-    kind: 'note',
-    about: 'A credential without the secret',
-    key,
-    fields: { ...itemFields, value: { type: 'text', maxLength: 65_536 } },
-    indexes: ['node'],
-  },
-  subscriber: { kind: 'subscriber', about: 'An item that shares its plan', ...referrer },
-  licensee: { kind: 'licensee', about: 'An item that has its own plan', ...referrer },
-  named: {
-    kind: 'named',
-    about: 'An item with a unique value',
-    key,
-    fields: itemFields,
-    uniqueInNamespace: ['node'],
-  },
-  checked: {
-    kind: 'checked',
-    about: 'An item with checks',
-    key,
-    fields: itemFields,
-    indexes: ['node'],
-    checks: {
-      'node-name': { rule: "self.node.startsWith('node-')" },
-      'value-size': { rule: 'size(self.value) >= size(self.node)' },
-      'reserved-node': { rule: "self.tenantId == 'root' || self.node != 'node-root'" },
-    },
   },
   workload: {
     kind: 'workload',
@@ -99,48 +59,6 @@ export const benchRecords = {
     place: (tenant: string, namespace: string) => `kinds/item/${namespace}/${tenant}`,
     data: plain,
   },
-  credential: {
-    put: 'PutCredential',
-    get: 'GetCredential',
-    place: (tenant: string, namespace: string) => `kinds/credential/${namespace}/${tenant}`,
-    data: plain,
-  },
-  note: {
-    put: 'PutNote',
-    get: 'GetNote',
-    place: (tenant: string, namespace: string) => `kinds/note/${namespace}/${tenant}`,
-    data: plain,
-  },
-  subscriber: {
-    put: 'PutSubscriber',
-    get: 'GetSubscriber',
-    place: (tenant: string, namespace: string) => `kinds/subscriber/${namespace}/${tenant}`,
-    data: (tenantId, resourceId, _node, value) => plain(tenantId, resourceId, 'r0', value),
-  },
-  licensee: {
-    put: 'PutLicensee',
-    get: 'GetLicensee',
-    place: (tenant: string, namespace: string) => `kinds/licensee/${namespace}/${tenant}`,
-    data: (tenantId, resourceId, _node, value) => plain(tenantId, resourceId, resourceId, value),
-  },
-  named: {
-    put: 'PutNamed',
-    get: 'GetNamed',
-    place: (tenant: string, namespace: string) => `kinds/named/${namespace}/${tenant}`,
-    data: (tenantId, resourceId, _node, value) => plain(tenantId, resourceId, resourceId, value),
-  },
-  checked: {
-    put: 'PutChecked',
-    get: 'GetChecked',
-    place: (tenant: string, namespace: string) => `kinds/checked/${namespace}/${tenant}`,
-    data: plain,
-  },
-  workload: {
-    put: 'PutWorkload',
-    get: 'GetWorkload',
-    place: (tenant: string, namespace: string) => `kinds/workload/${namespace}/${tenant}`,
-    data: plain,
-  },
   resource: {
     put: 'AssignResource',
     get: 'GetResource',
@@ -151,7 +69,7 @@ export const benchRecords = {
 
 export type BenchKind = keyof typeof benchRecords;
 
-/** The kind that the caches of the benchmark `cache-loading` hold. */
+/** The kind that the caches of the benchmarks hold. */
 export const placementKind = {
   kind: 'placement',
   about: 'The cell that serves a tenant',

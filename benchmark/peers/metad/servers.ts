@@ -18,6 +18,7 @@ const portsEach = 20;
 const brokerPort = 20540;
 const databasePort = 20535;
 const httpPort = 20541;
+const schema = 'metad';
 const pidsOf = (nodes: readonly MetadNode[]): number[] => nodes.map((node) => node.pid);
 
 export interface MetadOptions extends PeerOptions {
@@ -26,8 +27,6 @@ export interface MetadOptions extends PeerOptions {
   readonly isGathered?: boolean;
   /** If true, all nodes write projections to one PostgreSQL server. */
   readonly projections: boolean;
-  /** Whether each node writes its own schema or all share one. Defaults to `shared`. */
-  readonly tables?: 'own' | 'shared';
   /** If true, the broker has JetStream. */
   readonly jetstream?: boolean;
   /** The record kind that the load writes. Defaults to `item`. */
@@ -52,7 +51,7 @@ export interface MetadServers extends PeerServers {
   readonly another: (name: string) => MetadNode;
   readonly natsUrl: string;
   readonly databaseUrl: string | null;
-  /** The PostgreSQL schema that contains the tables of node n1. */
+  /** The PostgreSQL schema that contains the tables. */
   readonly schema: string;
   readonly nodePids: () => readonly number[];
   /** Sends an admin request to a node and returns the parsed reply. */
@@ -69,7 +68,7 @@ export interface MetadServers extends PeerServers {
 export const LAYOUTS = { spread: { isGathered: false }, gathered: { isGathered: true } };
 
 export async function startMetad(options: MetadOptions): Promise<MetadServers> {
-  const { directory, partitions, tables, kind = 'item', binary = await deployedNode() } = options;
+  const { directory, partitions, kind = 'item', binary = await deployedNode() } = options;
   const names = Array.from({ length: options.members ?? 3 }, (_, at) => `n${at + 1}`);
   const shift = (options.place ?? 0) * portsEach;
   const clientPort = brokerPort + shift;
@@ -78,7 +77,8 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const database = options.projections ? await startDatabase(directory, shift) : null;
   const gathered = options.isGathered === true ? '*' : 'none';
   const environment = {
-    ...TABLES[tables ?? 'shared'],
+    METAD_TABLES: 'shared',
+    DATABASE_SCHEMA: schema,
     METAD_GATHERED_NAMESPACES: gathered,
     ...options.environment,
   };
@@ -134,7 +134,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
     another,
     natsUrl: broker.url,
     databaseUrl: database?.url ?? null,
-    schema: tables === 'own' ? 'metad_n1' : 'metad',
+    schema,
     nodePids: () => pidsOf(nodes),
     pids: () => [...pidsOf(nodes), broker.pid, ...(database ? [database.pid] : [])],
     groups: () => ({
@@ -156,11 +156,6 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   };
   return servers;
 }
-
-const TABLES = {
-  own: { METAD_TABLES: 'own' },
-  shared: { METAD_TABLES: 'shared', DATABASE_SCHEMA: 'metad' },
-};
 
 function startDatabase(directory: string, shift: number): Promise<PostgresServer> {
   return PostgresServer.start({ directory: join(directory, 'pg'), port: databasePort + shift });

@@ -27,12 +27,7 @@ interface Plan {
   readonly loads: readonly Load[];
   readonly settleMs: number;
   readonly seconds: number;
-  readonly maxStaleMs?: number;
-}
-
-export async function idleWatches(options: VersusOptions): Promise<FigureReport> {
-  const plan = { loads: [NO_WATCHES, ONE_CONNECTION], settleMs: 15_000, seconds: 20 };
-  return reportOf('idle-watches', plan, await measureBuild(options, plan, currentBuild));
+  readonly maxStaleMs: number;
 }
 
 /** Measures idle caches that ask for confirmations, and then the nodes and the client of `release`. */
@@ -49,15 +44,9 @@ export async function idleBoundedCaches(
     for (const row of await measureBuild({ ...options, directory }, plan, baseline))
       rows.push({ ...row, name: `${release}: ${row.name}` });
   }
-  return reportOf('idle-bounded-caches', plan, rows);
+  const note = `means over ${plan.seconds} s`;
+  return { what: 'idle-bounded-caches', machine: describeMachine(), note, rows };
 }
-
-const reportOf = (what: string, { seconds }: Plan, rows: Figure[]): FigureReport => ({
-  what,
-  machine: describeMachine(),
-  note: `means over ${seconds} s`,
-  rows,
-});
 
 async function measureBuild(options: VersusOptions, plan: Plan, build: Build): Promise<Figure[]> {
   const servers = await startMetad({ ...options, projections: false, build });
@@ -77,8 +66,12 @@ async function measure(
   { settleMs, seconds, maxStaleMs }: Plan,
   { name, watches, connections }: Load,
 ): Promise<Figure[]> {
-  const bound = maxStaleMs === undefined ? [] : [String(maxStaleMs)];
-  const child = fork(program, [servers.natsUrl, build.client, String(connections), ...bound]);
+  const child = fork(program, [
+    servers.natsUrl,
+    build.client,
+    String(connections),
+    String(maxStaleMs),
+  ]);
   const nextReply = async (): Promise<number> =>
     Number((await once(child, 'message', { signal: AbortSignal.timeout(replyMsMax) }))[0]);
   const addWatches = (count: number): Promise<number> => {
