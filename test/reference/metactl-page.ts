@@ -177,9 +177,7 @@ export async function metactlPage(): Promise<string> {
     return `Every command takes ${code(flag)}, except ${names.join(', ')}.`;
   });
   const verbs = all.map(([path, command]) => {
-    const own = command.options.filter(
-      (option) => !option.hidden && abbreviate(option, common) === null,
-    );
+    const own = command.options.filter((option) => abbreviate(option, common) === null);
     const names = command.options
       .filter(({ long = '' }) => !GENERAL_FLAGS.includes(long))
       .flatMap((option) => abbreviate(option, common) ?? []);

@@ -12,8 +12,6 @@ export interface FlagDefinition<T> {
   /** One-letter alias of the flag. */
   readonly short?: string;
   readonly isRequired?: true;
-  /** Leaves the flag out of the help, the completions and the manual. */
-  readonly isHidden?: true;
   /**
    * Parses the flag's value, or throws `UsageError`. If the flag is repeated, `before` is its value
    * so far.
@@ -40,9 +38,6 @@ export const stringFlag = (
 });
 
 export const booleanFlag = (about: string): FlagDefinition<true> => ({ about, read: () => true });
-
-/** A flag that asks for the default behaviour. Scripts may pass it, but the help does not offer it. */
-export const REDUNDANT_FLAG: FlagDefinition<true> = { ...booleanFlag(''), isHidden: true };
 
 /** Defines a string flag that can be repeated and can take several values at once. */
 export const stringListFlag = (

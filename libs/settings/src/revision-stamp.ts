@@ -1,9 +1,9 @@
 /**
  * The stamp from which a node learns which revision of a set-up its files belong to. `metad setup` writes it.
  *
- * The stamp is not a setting, because a node of release 0.9 must start with the same settings, and because a
- * changed setting needs a restart. Under systemd, it is a file beside the node's other files. On Kubernetes, it
- * is a comment in the tokens file, because the chart mounts only the entries of a Secret that it knows.
+ * The stamp is not a setting, because a changed setting needs a restart. Under systemd, it is a file
+ * beside the node's other files. On Kubernetes, it is a comment in the tokens file, because
+ * the chart mounts only the entries of a Secret that it knows.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';

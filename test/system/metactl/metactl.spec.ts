@@ -243,13 +243,6 @@ describe('metactl', () => {
     );
   });
 
-  it('does not offer a flag that asks for the default', async () => {
-    const run = await metactl('kind', 'types', '--help');
-    expect(run.out).toContain('--check-names');
-    expect(run.out).not.toContain('--omit-computed');
-    expect((await metactl('completion', 'bash')).out).not.toContain('--omit-computed');
-  });
-
   it('lists the valid subcommands when one is misspelled', async () => {
     const run = await metactl('projection', 'rebild');
     expect(run).toMatchObject({

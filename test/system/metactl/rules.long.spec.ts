@@ -115,10 +115,10 @@ it('rejects the row of an edited export that breaks a condition, or names those 
   );
 
   expect(await importEdited('--bypass', '--dry-run')).toEqual([0, ...bypasses]);
-  expect(await importEdited('--no-bypass', '--dry-run')).toEqual([4, rejection]);
+  expect(await importEdited('--dry-run')).toEqual([4, rejection]);
   expect(await importEdited()).toEqual([4, rejection, expect.any(String)]);
   expect(await placement()).toEqual(before);
-  expect(await importEdited('--bypass', '--keep-secrets')).toEqual([0, ...bypasses]);
+  expect(await importEdited('--bypass')).toEqual([0, ...bypasses]);
   expect(await placement()).toEqual({ ...before, cell: 'shut-1' });
 });
 

@@ -19,7 +19,7 @@ const model = {
 };
 const listing = (items) => ({ admin: async () => ({ items, left: 0, unavailablePartitions: [] }) });
 
-it('sends no request if the nodes are older or report no problem', async () => {
+it('sends no request if the nodes report no problem', async () => {
   const admin = jest.fn();
   expect(await findReadModelWarnings({ admin }, [reports[0], reportOf('n2', 0)])).toEqual([]);
   expect(admin).not.toHaveBeenCalled();

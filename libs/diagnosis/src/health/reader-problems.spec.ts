@@ -19,7 +19,7 @@ const items = Array.from({ length: 7 }, (_, at) => ({
 const reports = [reportOf('n1', 0), reportOf('n2', 3), reportOf('n3', 4)];
 const COUNT = '7 named readers have been behind or missing for over 30 s';
 
-it('sends no request if the nodes are older or have no late readers', async () => {
+it('sends no request if the nodes have no late readers', async () => {
   const admin = jest.fn();
   expect(await findReaderWarnings({ admin }, [reports[0], reportOf('n2', 0)])).toEqual([]);
   expect(admin).not.toHaveBeenCalled();

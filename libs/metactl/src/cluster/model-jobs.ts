@@ -13,9 +13,6 @@ import { NoRespondersError, NotPermitted } from '@metad/terminal/errors.js';
 import type { OutputTableRow } from '../output/table.js';
 import type { MetactlSession } from '../session/metactl-session.js';
 
-/** The number of versions that are asked for a job at the same time. */
-const askedAtOnceMax = 16;
-
 /** Selects a job in a request to `read-model.show` or `read-model.cancel`. */
 export interface ModelJob extends Pick<ReadModelSummary, 'namespace' | 'name' | 'version' | 'id'> {
   readonly jobId: string;
@@ -40,8 +37,11 @@ export async function findModelJob(
       .admin('_any', 'read-model', 'list', { namespace })
       .catch(ignoreRefusal);
     if (listed === null) return null;
-    const found = await findAmong(session, listed.items, jobId);
-    if (found !== null) return found;
+    const owner = listed.items.find(({ id, job }) => job?.jobId === jobId || isJobIdOf(id, jobId));
+    if (owner !== undefined) {
+      const { name, version, id } = owner;
+      return { namespace: owner.namespace, name, version, id, jobId };
+    }
     if (listed.left > 0 || listed.unavailablePartitions.length > 0)
       session.printer.note(
         "not all read models could be searched for the job; pass its model's namespace with -n",
@@ -56,31 +56,6 @@ function ignoreRefusal(error: unknown): null {
     error instanceof MetadError ? error.status < 500 : error instanceof NotPermitted;
   if (isRefused || error instanceof NoRespondersError) return null;
   throw error;
-}
-
-async function findAmong(
-  session: MetactlSession,
-  models: readonly ReadModelSummary[],
-  jobId: string,
-): Promise<ModelJob | null> {
-  const select = ({ namespace, name, version, id }: ReadModelSummary): ModelJob => ({
-    namespace,
-    name,
-    version,
-    id,
-    jobId,
-  });
-  const owner = models.find(({ id, job }) => job?.jobId === jobId || isJobIdOf(id, jobId));
-  if (owner !== undefined) return select(owner);
-  // The id of a job that an instance of 0.9 has started says nothing about its model.
-  const running = models.filter(({ state }) => state !== 'missing').map(select);
-  while (running.length > 0) {
-    const asked = running.splice(0, askedAtOnceMax);
-    const replies = await Promise.allSettled(asked.map((job) => readModelJob(session, job)));
-    const found = asked[replies.findIndex(({ status }) => status === 'fulfilled')];
-    if (found !== undefined) return found;
-  }
-  return null;
 }
 
 export async function readModelJob(session: MetactlSession, job: ModelJob): Promise<ModelJobRow> {

@@ -6,7 +6,7 @@ import {
   type ReaderWaitReply,
 } from '@metad/contract';
 import { formatDuration } from '@metad/foundation';
-import { CheckFailedError, CliTimeoutError, UsageError } from '@metad/terminal/errors.js';
+import { CheckFailedError, CliTimeoutError } from '@metad/terminal/errors.js';
 import {
   NAMESPACE_FLAG,
   NAMESPACE_OR_ALL_FLAG,
@@ -14,7 +14,7 @@ import {
   subcommandWithRequestTimeout,
   timeoutFlag,
 } from '../action.js';
-import { booleanFlag, REDUNDANT_FLAG, stringFlag, timeSpanFlag } from '../flags.js';
+import { booleanFlag, stringFlag, timeSpanFlag } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import {
   fieldColumn,
@@ -86,7 +86,6 @@ const WAIT_FLAGS = {
     0,
     86_400_000,
   ),
-  requireSuccess: REDUNDANT_FLAG,
   allowFailures: booleanFlag('succeed although a reader reports that its onChange has failed'),
   timeout: timeoutFlag(`how long to wait (default: ${defaultWaitMs})`),
 };
@@ -96,8 +95,6 @@ export const waitForReaders = subcommandWithClusterConnection(
   WAIT_FLAGS,
   async (session, flags, kind) => {
     const { position, expect, assumeBound, allowFailures, timeout = defaultWaitMs } = flags;
-    if (allowFailures && flags.requireSuccess)
-      throw new UsageError('--allow-failures and --require-success contradict each other');
     const { printer, namespace } = session;
     const client = await session.client();
     const options = {

@@ -51,7 +51,6 @@ export class ReportRequester implements AdminRequester {
     const operation = `${noun}.${verb}`;
     try {
       const reply = await this.session.admin(node, noun, verb, body);
-      // The schema adds the fields that an earlier release lacks.
       const whole = operation === 'node.report' ? nodeReportSchema.parse(reply) : reply;
       return omitPrivateTexts(operation, whole);
     } catch (error) {

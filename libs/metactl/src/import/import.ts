@@ -9,7 +9,6 @@ import {
   keyValueFlag,
   stringFlag,
   booleanFlag,
-  REDUNDANT_FLAG,
   integerFlag,
   timeSpanFlag,
   type FlagValues,
@@ -63,11 +62,9 @@ const FLAGS = {
   sheet: stringFlag('<name>', 'worksheet of an .xlsx workbook that has several'),
   set: keyValueFlag('CSV: fields that have the same value in every row'),
   csvMap: stringFlag('<file>', 'CSV: JSON file with the command, namespace, columns and constants'),
-  keepSecrets: REDUNDANT_FLAG,
   bypass: booleanFlag(
     'write an exported record even if it breaks a condition or cannot reach its enum values',
   ),
-  noBypass: REDUNDANT_FLAG,
   concurrency: integerFlag(
     '<n>',
     `maximum number of commands in flight (default: ${concurrencyMin} to ${concurrencyMax}, by the cluster's speed)`,
@@ -103,8 +100,6 @@ export const importFile = subcommandWithClusterConnection(
   FLAGS,
   async (session, values, path = '') => {
     requireValidMeta(historyMetadataOf(values).meta);
-    if (values.bypass && values.noBypass)
-      throw new UsageError('pass either --bypass or --no-bypass, not both');
     // Only the lines in flight survive a minor garbage collection, and they end soon afterwards.
     // Helper threads and allocation in the old generation would cost more CPU time than they save.
     setFlagsFromString('--no-parallel-scavenge');

@@ -157,25 +157,20 @@ describe('kind types -f', () => {
   });
 });
 
-it.each([{}, { omitComputed: true }])(
-  'makes puts leave out a computed field (%j)',
-  async (flags) => {
-    const fields = { host: { type: 'text' }, endpoint: { type: 'text', from: "self.host + ':1'" } };
-    const folder = mkdtempSync(join(tmpdir(), 'metad-types-'));
-    const printed = jest.spyOn(Printer.prototype, 'text').mockImplementation(() => {});
-    const noted = jest.spyOn(Printer.prototype, 'note').mockImplementation(() => {});
-    try {
-      const kind = { kind: 'database', about: 'Databases', key: ['name'], fields };
-      writeFileSync(join(folder, 'kind.json'), JSON.stringify(kind));
-      await generateKindTypes.run([], { file: [folder], ...flags });
-      expect(printed.mock.calls).toEqual([
-        [expect.stringContaining('computedFields: ["endpoint"]')],
-      ]);
-      expect(noted.mock.calls).toEqual([]);
-    } finally {
-      printed.mockRestore();
-      noted.mockRestore();
-      rmSync(folder, { recursive: true });
-    }
-  },
-);
+it('makes puts leave out a computed field', async () => {
+  const fields = { host: { type: 'text' }, endpoint: { type: 'text', from: "self.host + ':1'" } };
+  const folder = mkdtempSync(join(tmpdir(), 'metad-types-'));
+  const printed = jest.spyOn(Printer.prototype, 'text').mockImplementation(() => {});
+  const noted = jest.spyOn(Printer.prototype, 'note').mockImplementation(() => {});
+  try {
+    const kind = { kind: 'database', about: 'Databases', key: ['name'], fields };
+    writeFileSync(join(folder, 'kind.json'), JSON.stringify(kind));
+    await generateKindTypes.run([], { file: [folder] });
+    expect(printed.mock.calls).toEqual([[expect.stringContaining('computedFields: ["endpoint"]')]]);
+    expect(noted.mock.calls).toEqual([]);
+  } finally {
+    printed.mockRestore();
+    noted.mockRestore();
+    rmSync(folder, { recursive: true });
+  }
+});

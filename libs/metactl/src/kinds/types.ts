@@ -5,14 +5,7 @@ import {
   subcommandWithRequestTimeout,
   type SubcommandAction,
 } from '../action.js';
-import {
-  booleanFlag,
-  REDUNDANT_FLAG,
-  enumFlag,
-  stringFlag,
-  stringListFlag,
-  type FlagValues,
-} from '../flags.js';
+import { booleanFlag, enumFlag, stringFlag, stringListFlag, type FlagValues } from '../flags.js';
 import type { Printer } from '../output/printer.js';
 import type { KindDeclarationResolver } from '../session/kind-declaration-resolver.js';
 import { describeHiddenGlobals, typeNameOf } from './generated-names.js';
@@ -25,7 +18,6 @@ const FLAGS = {
   },
   recursive: { ...booleanFlag('also read the subfolders of a folder'), short: 'R' },
   language: enumFlag('<name>', 'output language: typescript (default) or json-schema', LANGUAGES),
-  omitComputed: REDUNDANT_FLAG,
   checkNames: booleanFlag('make the compiler reject command names that no generated kind has'),
   cqrs: booleanFlag('generate the classes for @nestjs/cqrs, which import the generated types'),
   typesModule: stringFlag(

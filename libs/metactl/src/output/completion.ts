@@ -14,8 +14,7 @@ export function completionScript(shell: string, root: Command): string {
 
 const KINDS = '$(metactl completion kinds 2>/dev/null)';
 
-const flagsOf = ({ options }: Command): string[] =>
-  options.filter(({ hidden }) => !hidden).map(({ long }) => long ?? '');
+const flagsOf = ({ options }: Command): string[] => options.map(({ long }) => long ?? '');
 /** True if the first argument of a subcommand is a kind or a list of kinds. */
 const takesKind = ({ registeredArguments: [first] }: Command): boolean =>
   /^kinds?$/.test(first?.name() ?? '');

@@ -26,7 +26,7 @@ export const describeUnsearchedKinds = ({ children }: EraseReply): string[] =>
 export function describeRemainingDescendants({ children }: EraseReply): string | null {
   if (children === undefined || children.items.length === 0) return null;
   return [
-    'the erasure does not include these possible descendants, because their kind has been removed or a node of release 0.10 has answered:',
+    'the erasure does not include these possible descendants, because their kind has been removed:',
     ...children.items.map(({ kind, id }) => `  ${kind} ${formatTableCell(id)}`),
     ...(children.hasMore ? ['  and others'] : []),
     'Hint: erase by name those that belonged to the record',

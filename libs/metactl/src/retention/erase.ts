@@ -55,12 +55,6 @@ export const eraseHistory = subcommandWithRequestTimeout(
             `${subject} has gained history since the preview; repeat the command`,
           );
         const reply = await erase(dryRun);
-        // A node of 0.10 answers like this instead of NOT_FOUND.
-        if (reply.items.length === 0)
-          throw new MetadError(
-            'NOT_FOUND',
-            `no history of ${subject} was found; check the spelling`,
-          );
         remaining = describeRemainingDescendants(reply);
         if (reply.onlyReadModels) {
           session.printer.note(

@@ -126,18 +126,9 @@ export class KindDeclarationResolver {
     return builtIn(kind) ?? this.applied(kind);
   }
 
-  /**
-   * Lists the kinds of the cluster. Returns the built-in kinds if the node is too old to support
-   * the request.
-   */
+  /** Lists the kinds of the cluster. */
   async list(): Promise<readonly OutputTableRow[]> {
-    try {
-      return (await this.ask('list', {}))['items'] as readonly OutputTableRow[];
-    } catch (error) {
-      if (isUnknown(error))
-        return BUILT_IN_DECLARATIONS.map(({ kind, about }) => ({ kind, about }));
-      throw error;
-    }
+    return (await this.ask('list', {}))['items'] as readonly OutputTableRow[];
   }
 
   private applied(kind: string): Promise<KindDeclaration | null> {
@@ -175,7 +166,7 @@ function nullIfDenied(error: unknown): null {
 }
 
 /**
- * Returns true if the server answered 404 (unknown kind or operation) or 400 (invalid kind name).
+ * Returns true if the server answered 404 (unknown kind) or 400 (invalid kind name).
  */
 const isUnknown = (error: unknown): boolean =>
   error instanceof MetadError && (error.status === 404 || error.status === 400);
