@@ -1,4 +1,4 @@
-import { delay } from '@metad/foundation';
+import { delay, SerialQueue } from '@metad/foundation';
 import {
   sleepBeforeRetry,
   describeFailure,
@@ -61,7 +61,7 @@ export interface KindTableSynchronizerDependencies extends Pick<
  * once, which is why its table is built early, with the new columns hidden.
  */
 export class KindTableSynchronizer {
-  private pendingSync: Promise<void> = Promise.resolve();
+  private readonly synchronizations = new SerialQueue();
   private isStopped = false;
   /**
    * The revision number of the cluster's record kinds at the last successful synchronization of the
@@ -103,12 +103,12 @@ export class KindTableSynchronizer {
 
   /** Schedules a synchronization and returns immediately. Call it whenever the kinds change. */
   follow(): void {
-    this.pendingSync = this.pendingSync.then(() => this.settle());
+    void this.synchronizations.run(() => this.settle());
   }
 
   async stop(): Promise<void> {
     this.isStopped = true;
-    await Promise.all([this.pendingSync, this.viewWaits.stop()]);
+    await Promise.all([this.synchronizations.settled(), this.viewWaits.stop()]);
   }
 
   /** False while the SQL views may not yet match the latest declarations of the record kinds. */

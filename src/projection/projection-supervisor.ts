@@ -1,5 +1,5 @@
 import { MetadError } from '@metad/contract';
-import { PeriodicTask, type PartitionId } from '@metad/foundation';
+import { backoffMs, PeriodicTask, SerialQueue, type PartitionId } from '@metad/foundation';
 import {
   isCompiledInProjection,
   liveProjectionVersions,
@@ -93,16 +93,16 @@ interface Attempt {
 export class ProjectionSupervisor {
   private rounds: PeriodicTask | null = null;
   private trials: PeriodicTask | null = null;
-  /** The time of the next trial of each rejected write, and the interval before that trial. */
+  /** The time of the next trial of each rejected write, and the number of trials so far. */
   private readonly nextTrials = new WeakMap<
     ProjectionStopReason,
-    { readonly at: number; readonly intervalMs: number }
+    { readonly at: number; readonly trials: number }
   >();
   /** The monotonic time of the last failed attempt to widen the views of a version. */
   private readonly wideningFailedAt = new WeakMap<ProjectionVersion, number>();
   private isStopped = false;
   private supervise: () => Promise<void> = async () => undefined;
-  private looking: Promise<void> = Promise.resolve();
+  private readonly checks = new SerialQueue();
   /** True if a check has been scheduled and has not started yet. */
   private isAsked = false;
   private leave: () => void = () => undefined;
@@ -204,7 +204,7 @@ export class ProjectionSupervisor {
     this.isStopped = true;
     this.leave();
     await Promise.all([this.rounds?.stop(), this.trials?.stop()]);
-    await this.looking;
+    await this.checks.settled();
   }
 
   /**
@@ -212,16 +212,14 @@ export class ProjectionSupervisor {
    * new one starts after it.
    */
   check(): Promise<void> {
-    const looked = this.looking.then(() => this.supervise());
-    this.looking = looked.catch(() => undefined);
-    return looked;
+    return this.checks.run(() => this.supervise());
   }
 
   /** Schedules a check and returns immediately. Calls before the check starts are coalesced. */
   scheduleCheck(): void {
     if (this.isAsked) return;
     this.isAsked = true;
-    this.looking = this.looking.then(async () => {
+    void this.checks.run(async () => {
       this.isAsked = false;
       await this.supervise().catch((error: unknown) => this.failed(error));
     });
@@ -318,8 +316,9 @@ export class ProjectionSupervisor {
       const now = this.ports.clock.monotonic();
       const next = this.nextTrials.get(fault);
       if (next && now < next.at) continue;
-      const intervalMs = next ? Math.min(next.intervalMs * 2, trialIntervalMaxMs) : periodMs;
-      this.nextTrials.set(fault, { at: now + intervalMs, intervalMs });
+      const trials = next?.trials ?? 0;
+      const intervalMs = backoffMs({ baseMs: periodMs, capMs: trialIntervalMaxMs }, trials);
+      this.nextTrials.set(fault, { at: now + intervalMs, trials: trials + 1 });
       if (await fault.persists()) continue;
       await processor.exclusive(async () => {
         if (version.fault === fault) version.fault = null;

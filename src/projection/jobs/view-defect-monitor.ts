@@ -1,4 +1,4 @@
-import type { Clock } from '@metad/foundation';
+import { SerialQueue, type Clock } from '@metad/foundation';
 import {
   findViewDefects,
   readViewStates,
@@ -24,8 +24,8 @@ export class ViewDefectMonitor {
     ProjectionDefinition,
     { readonly signature: string; readonly defects: readonly string[] }
   >();
-  private latestCheck: Promise<void> = Promise.resolve();
-  /** True if `latestCheck` has not begun yet, so that further callers can share it. */
+  private readonly checks = new SerialQueue();
+  /** True if the latest check has not begun yet, so that further callers can share it. */
   private isQueued = false;
 
   constructor(private readonly ports: ViewDefectMonitorDependencies) {}
@@ -39,14 +39,14 @@ export class ViewDefectMonitor {
   refresh(): Promise<void> {
     if (!this.isQueued) {
       this.isQueued = true;
-      this.latestCheck = this.latestCheck.then(() => {
+      void this.checks.run(() => {
         this.isQueued = false;
         return this.check().catch(() => undefined);
       });
     }
     return new Promise((resolve) => {
       const cancel = this.ports.clock.after(waitMsMax, resolve);
-      void this.latestCheck.finally(cancel).then(resolve);
+      void this.checks.settled().finally(cancel).then(resolve);
     });
   }
 

@@ -7,13 +7,12 @@ import { loadOrCreateSecret } from '../process/secret-file.js';
 import { prepareFieldKeysFile } from './field-keys-file.js';
 import type { BrokerAndDatabase } from './infrastructure.js';
 import type { LaunchOptions } from './launch-options.js';
-import type { LogLine } from '@metad/foundation';
+import { backoffMs, type LogLine } from '@metad/foundation';
 import { SECRET_FILE_VARIABLES } from '@metad/settings/secrets.js';
 import { NodeProcess, type NodeProcessExitStatus, type NodeLaunchConfig } from './node-process.js';
 import { RemovedClusters } from './reset/removed-clusters.js';
 
-const restartDelayMs = 3_000;
-const restartDelayMsMax = 60_000;
+const RESTART_BACKOFF = { baseMs: 3_000, capMs: 60_000 };
 /** If a node exits within this time after starting, the delay before its next restart doubles. */
 const shortLifeMs = 15_000;
 const drainMsMax = 20_000;
@@ -34,7 +33,8 @@ export class LocalCluster {
   private readonly nodes = new Map<string, NodeProcess>();
   private readonly plans = new Map<string, NodeLaunchConfig>();
   private readonly addresses = new Map<string, string>();
-  private readonly delays = new Map<string, number>();
+  /** For each node, how many of its processes in a row have ended soon after their start. */
+  private readonly shortLives = new Map<string, number>();
   private readonly watches: Promise<void>[] = [];
   private readonly stopping = new AbortController();
 
@@ -138,11 +138,11 @@ export class LocalCluster {
       return;
     }
     const lived = Date.now() - startedAt;
-    const before = this.delays.get(name) ?? restartDelayMs;
-    const delay = lived < shortLifeMs ? Math.min(before * 2, restartDelayMsMax) : restartDelayMs;
-    this.delays.set(name, delay);
-    this.events.onNotice(`${cause}; it starts again in ${Math.round(before / 1_000)} s`);
-    await sleep(before, undefined, { signal: this.stopping.signal }).catch(() => undefined);
+    const retries = this.shortLives.get(name) ?? 0;
+    const delayMs = backoffMs(RESTART_BACKOFF, retries);
+    this.shortLives.set(name, lived < shortLifeMs ? retries + 1 : 0);
+    this.events.onNotice(`${cause}; it starts again in ${Math.round(delayMs / 1_000)} s`);
+    await sleep(delayMs, undefined, { signal: this.stopping.signal }).catch(() => undefined);
     if (this.isStopping) return;
     const { node: next, written } = this.launch(node.plan);
     void next.ready.then(

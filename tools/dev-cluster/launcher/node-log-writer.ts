@@ -1,7 +1,7 @@
 import { renameSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
-import { parseLogLine, type LogLine } from '@metad/foundation';
+import { parseLogLine, SerialQueue, type LogLine } from '@metad/foundation';
 
 /** Size at which a log file is rotated to `<file>.1`, replacing the previous rotated file. */
 const fileBytesMax = 64 * 1024 * 1024;
@@ -15,7 +15,7 @@ export class NodeLogWriter {
   private partial = '';
   private written: number;
   private readonly tailLines: string[] = [];
-  private pending: Promise<void> = Promise.resolve();
+  private readonly writes = new SerialQueue();
   private handle: FileHandle | null = null;
 
   constructor(
@@ -30,7 +30,7 @@ export class NodeLogWriter {
   }
 
   add(chunk: Buffer): void {
-    this.pending = this.pending.then(() => this.write(chunk));
+    void this.writes.run(() => this.write(chunk));
     const lines = (this.partial + chunk.toString('utf8')).split('\n');
     this.partial = (lines.pop() ?? '').slice(-lineCharsMax);
     for (const line of lines) this.take(line);
@@ -38,7 +38,7 @@ export class NodeLogWriter {
 
   /** Waits until all output has been written, and closes the file. */
   async close(): Promise<void> {
-    await this.pending;
+    await this.writes.settled();
     await this.handle?.close();
     this.handle = null;
   }

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { protocol, type PGlite } from '@electric-sql/pglite';
 import { PGLiteSocketHandler, type PGLiteSocketHandlerOptions } from '@electric-sql/pglite-socket';
+import { SerialQueue } from '@metad/foundation';
 import { setCancelPending } from './backend.js';
 import { execute } from './execute.js';
 import {
@@ -86,7 +87,7 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
   private owner: Client | null = null;
   private isExecuting = false;
   private walCheckedAt = 0;
-  private draining: Promise<void> = Promise.resolve();
+  private readonly drains = new SerialQueue();
 
   private constructor(
     private readonly database: PGlite,
@@ -209,8 +210,7 @@ export class TransactionPooler implements Pick<QueryQueue, keyof QueryQueue> {
    * transaction. Concurrent calls run one after another.
    */
   private drain(): Promise<void> {
-    this.draining = this.draining.then(() => this.executePending()).catch(this.onFailure);
-    return this.draining;
+    return this.drains.run(() => this.executePending().catch(this.onFailure));
   }
 
   private async executePending(): Promise<void> {

@@ -5,6 +5,7 @@
 // cluster, so an interrupted run can be repeated.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { uuidV7, type MetadClient } from '@metad/client';
+import { backoffMs } from '@metad/foundation';
 import { awaitsChildren, defersDeletion, isLockKind, keyFieldsOf, lastErrorOf } from '@metad/kinds';
 import { targetsOf } from '@metad/kinds/rules';
 import { isPermanentRejection, UsageError } from '@metad/terminal/errors.js';
@@ -22,8 +23,7 @@ import { formatRecordName } from './stored-record.js';
 
 /** Number of deletions that are in flight at once. */
 const concurrency = 32;
-const firstPollMs = 100;
-const longestPollMs = 2_000;
+const POLL_BACKOFF = { baseMs: 100, capMs: 2_000 };
 
 export interface RemainingRecord {
   readonly kind: string;
@@ -95,7 +95,7 @@ export class NamespaceDeletion {
         this.session.printer.note(`waiting for ${describeFinalizers([...cleanups])}`);
         hasNoted = true;
       }
-      await sleep(Math.min(waitMs, longestPollMs, firstPollMs * 2 ** idlePasses++));
+      await sleep(Math.min(waitMs, backoffMs(POLL_BACKOFF, idlePasses++)));
     }
     return { remaining: left.map((record) => this.describe(record)), appeared };
   }

@@ -1,4 +1,5 @@
 import { MetadError } from '@metad/contract';
+import { SerialQueue } from '@metad/foundation';
 import { isBeingDeleted, recordKeyOf, type KindDeclaration } from '@metad/kinds';
 import { isPermanentRejection, isTransientError, UsageError } from '@metad/terminal/errors.js';
 import { sharesReferenceCondition } from '../planner/conditions.js';
@@ -89,7 +90,7 @@ export class Importer {
   /** The records of the lines that have been read ahead and are not in flight yet. */
   private readonly readAhead = new Set<string>();
   /** Resolves when all lines that have been read ahead are in flight. */
-  private readAheadSent = Promise.resolve();
+  private readonly readAheadQueue = new SerialQueue();
   private inFlight = 0;
   /** The lines in flight that wait for their second attempt or are making it. */
   private readonly deferred = new Set<SentLine>();
@@ -184,7 +185,7 @@ export class Importer {
   }
 
   private async drain(): Promise<void> {
-    await this.readAheadSent;
+    await this.readAheadQueue.settled();
     await this.until(() => this.inFlight === 0);
   }
 
@@ -235,7 +236,7 @@ export class Importer {
     const paths = pathsOf(command, layout);
     const sent = { line, pending, content: command, path: paths[0], paths, startedAt: 0 };
     if (kind !== undefined && canTrade(kind)) await this.startAfterReading(kind, sent);
-    else if (this.readAhead.size > 0) await this.readAheadSent.then(() => this.start(sent));
+    else if (this.readAhead.size > 0) await this.readAheadQueue.run(() => this.start(sent));
     else if (!this.tryStart(sent)) await this.start(sent);
     const now = sent.startedAt || performance.now();
     if (now - this.savedAt > saveIntervalMs) {
@@ -273,13 +274,13 @@ export class Importer {
     const record = path.join('\0');
     const isIdle = (): boolean => !this.readAhead.has(record) && this.order.admits(path);
     if (this.readAhead.size >= readAheadMax || !isIdle()) {
-      await this.readAheadSent;
+      await this.readAheadQueue.settled();
       await this.until(isIdle);
     }
     this.readAhead.add(record);
     // An import does not need the permission to read, and the command reports a malformed line.
     const trades = isTrade(kind, content, this.options.readRecord).catch(() => false);
-    this.readAheadSent = this.readAheadSent.then(async () => {
+    void this.readAheadQueue.run(async () => {
       await this.start((await trades) ? { ...sent, paths: [[content.namespace]] } : sent);
       this.readAhead.delete(record);
     });

@@ -1,4 +1,4 @@
-import { delay, type Clock } from '@metad/foundation';
+import { backoffMs, delay, type BackoffOptions, type Clock } from '@metad/foundation';
 import {
   classifyTableError,
   TableFailure,
@@ -12,16 +12,11 @@ import { isDatabaseOutage, nameOutageIn } from '../postgres/database-outage.js';
 import { classifySqlError, sqlStateOf } from '../postgres/sql-database.js';
 import { findRejectedRows } from './rejected-rows.js';
 
-export interface BackOffOptions {
-  readonly firstMs: number;
-  readonly mostMs: number;
-}
-
-export const defaultBackOff: BackOffOptions = { firstMs: 50, mostMs: 2_000 };
+export const defaultBackoff: BackoffOptions = { baseMs: 50, capMs: 2_000 };
 
 interface DeliveryPorts extends BatchWriterDependencies {
   readonly clock: Clock;
-  readonly backOff: BackOffOptions;
+  readonly backoff: BackoffOptions;
   /** Called with the error before each retry delay, and with null after a successful write. */
   onWaiting(reason: string | null): void;
   isStopped(): boolean;
@@ -67,7 +62,7 @@ export async function writeBatchWithRetry(
       const isHopeless = isStatementTimeout(error) || error instanceof TableFailure;
       if (ports.isStopped() || (ports.makesOthers && isHopeless)) throw error;
       ports.onWaiting(describeFailure(error));
-      await delay(ports.clock, backOffMs(ports.backOff, attempt));
+      await delay(ports.clock, backoffMs(ports.backoff, attempt));
     }
   }
   ports.onWaiting(null);
@@ -90,12 +85,9 @@ function needsDiagnosis(
   return makesOthers === true && attempt > 0 && classifyTableError(error) === null;
 }
 
-export const backOffMs = ({ firstMs, mostMs }: BackOffOptions, attempt: number): number =>
-  Math.min(mostMs, firstMs * 2 ** Math.min(attempt, 16));
-
 /** Waits before retrying a failed operation. The delay doubles with each attempt, up to 2 s. */
 export const sleepBeforeRetry = (clock: Clock, attempt: number): Promise<void> =>
-  delay(clock, backOffMs(defaultBackOff, attempt));
+  delay(clock, backoffMs(defaultBackoff, attempt));
 
 /**
  * Formats an error for operators: its code, such as the SQLSTATE, followed by its message. The text of an

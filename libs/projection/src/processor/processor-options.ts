@@ -1,9 +1,9 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
-import type { Clock, PartitionId } from '@metad/foundation';
+import type { BackoffOptions, Clock, PartitionId } from '@metad/foundation';
 import type { WholeReadPorts } from '../cut/whole-read-ports.js';
 import type { ProjectionEventBus } from '../handler/projection-event-delivery.js';
 import type { SqlDatabase } from '../postgres/sql-database.js';
-import { defaultBackOff, type BackOffOptions } from './delivery.js';
+import { defaultBackoff } from './delivery.js';
 import type { ProjectionLogEntrySource } from './entry-source.js';
 import type { ProjectionVersion } from './projection-version.js';
 import type { SharedTableHintBroadcaster } from '../shared/table-hints.js';
@@ -57,7 +57,7 @@ export interface ProjectionProcessorOptions {
    * Raft processing is not delayed.
    */
   readonly sliceMs: number;
-  readonly backOff: BackOffOptions;
+  readonly backoff: BackoffOptions;
 }
 
 export const defaultProcessorOptions: ProjectionProcessorOptions = {
@@ -66,5 +66,5 @@ export const defaultProcessorOptions: ProjectionProcessorOptions = {
   gatherMs: 100,
   lingerMs: 15,
   sliceMs: 4,
-  backOff: defaultBackOff,
+  backoff: defaultBackoff,
 };

@@ -1,4 +1,4 @@
-import { delay, type PartitionId } from '@metad/foundation';
+import { backoffMs, delay, type PartitionId } from '@metad/foundation';
 import { BatchCollector } from './batch-collector.js';
 import { ProjectionBatch } from './projection-batch.js';
 import { prepareRowBatchForWrite, TableFailure } from './batch-writer.js';
@@ -13,7 +13,7 @@ import {
   REPLACED,
 } from '../checkpoint/checkpoint-store.js';
 import { copyWholeMarks } from '../cut/whole-marks.js';
-import { backOffMs, writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
+import { writeBatchWithRetry, describeFailure, isStatementTimeout } from './delivery.js';
 import { HandlerFailure } from './feed.js';
 import type { LagMeter } from './lag-meter.js';
 import {
@@ -318,7 +318,7 @@ export class ProjectionProcessor {
     const isNews = this.failures === 0 || this.reason !== this.lastReportedFailure;
     if (isNews) this.ports.onTrouble?.(this.reason, error);
     this.lastReportedFailure = this.reason;
-    const waitMs = backOffMs(this.options.backOff, this.failures);
+    const waitMs = backoffMs(this.options.backoff, this.failures);
     this.failures += 1;
     this.isBackingOff = true;
     await this.sleep(waitMs);
@@ -441,7 +441,7 @@ export class ProjectionProcessor {
         ...this.ports,
         isShared: true,
         isHandedOver,
-        backOff: this.options.backOff,
+        backoff: this.options.backoff,
         makesOthers: true,
         isSmallest: this.collector.isSmallest,
         isStopped: () => this.stopped || this.exclusives.length > 0 || isHandedOver(),

@@ -1,3 +1,4 @@
+import { SerialQueue } from '@metad/foundation';
 import type { SqlDatabase } from '../postgres/sql-database.js';
 
 type DatabaseQueue = <T>(database: SqlDatabase, work: () => Promise<T>) => Promise<T>;
@@ -7,13 +8,10 @@ type DatabaseQueue = <T>(database: SqlDatabase, work: () => Promise<T>) => Promi
  * transactions, because each occupies a connection from the pool that the writers also use.
  */
 export function createDatabaseQueue(): DatabaseQueue {
-  const latest = new WeakMap<SqlDatabase, Promise<unknown>>();
+  const queues = new WeakMap<SqlDatabase, SerialQueue>();
   return (database, work) => {
-    const result = (latest.get(database) ?? Promise.resolve()).then(work);
-    latest.set(
-      database,
-      result.catch(() => undefined),
-    );
-    return result;
+    const queue = queues.get(database) ?? new SerialQueue();
+    queues.set(database, queue);
+    return queue.run(work);
   };
 }

@@ -10,7 +10,7 @@ import {
 import { prepareRowBatchForWrite, writeBatch } from '../processor/batch-writer.js';
 import {
   sleepBeforeRetry,
-  defaultBackOff,
+  defaultBackoff,
   writeBatchWithRetry,
   describeFailure,
 } from '../processor/delivery.js';
@@ -303,7 +303,7 @@ export class RebuildWriter {
       {
         ...this.ports,
         database: this.options.group?.databaseForBatch(database) ?? database,
-        backOff: defaultBackOff,
+        backoff: defaultBackoff,
         isStopped: () => this.throttle.isEnding,
         onWaiting: (reason) => {
           this.waitReason = reason;

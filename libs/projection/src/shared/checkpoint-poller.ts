@@ -1,5 +1,5 @@
-import type { PartitionId } from '@metad/foundation';
-import { backOffMs, defaultBackOff } from '../processor/delivery.js';
+import { backoffMs, type PartitionId } from '@metad/foundation';
+import { defaultBackoff } from '../processor/delivery.js';
 import type { ProjectionProcessorDependencies } from '../processor/processor-options.js';
 import { InterruptibleSleep } from '../processor/interruptible-sleep.js';
 
@@ -90,7 +90,7 @@ export class CheckpointPoller {
       } catch {
         // Back off without reporting the error. The projection processor uses the same database,
         // and already reports database failures.
-        this.lookedAt = this.ports.clock.monotonic() + backOffMs(defaultBackOff, failures);
+        this.lookedAt = this.ports.clock.monotonic() + backoffMs(defaultBackoff, failures);
         // oxlint-disable-next-line no-useless-assignment -- The next iteration reads the value.
         failures += 1;
       }

@@ -1,4 +1,4 @@
-import type { LogIndex, PartitionId } from '@metad/foundation';
+import { SerialQueue, type LogIndex, type PartitionId } from '@metad/foundation';
 import { DatabaseWentBack, FencedError } from '../checkpoint/checkpoint.js';
 import { reloadProjectionCursors } from '../checkpoint/checkpoint-store.js';
 import { TABLE_WRITER } from '../processor/entry-source.js';
@@ -49,7 +49,7 @@ export class SharedCursors {
   /** True while the processor loads all cursors. Polling is suspended meanwhile. */
   private isLoading = true;
   private leave: () => void = () => undefined;
-  private reading: Promise<void> = Promise.resolve();
+  private readonly reads = new SerialQueue();
   /**
    * The monotonic time until which this node writes rows without a batching delay, because a query
    * on another node is waiting for them.
@@ -112,7 +112,7 @@ export class SharedCursors {
    */
   async loading(): Promise<void> {
     this.isLoading = true;
-    await this.reading;
+    await this.reads.settled();
   }
 
   /** Resumes polling after the processor has loaded all cursors. */
@@ -216,9 +216,7 @@ export class SharedCursors {
    */
   private read(partitions: readonly PartitionId[]): Promise<void> {
     if (partitions.length === 0) return Promise.resolve();
-    const read = this.reading.then(() => this.readNow(partitions));
-    this.reading = read.catch(() => undefined);
-    return read;
+    return this.reads.run(() => this.readNow(partitions));
   }
 
   private async readNow(partitions: readonly PartitionId[]): Promise<void> {
