@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MetadClient } from '@metad/client';
+import type { MetadClient } from '@metad/client';
 import type { KindStatus } from '@metad/contract';
 import type { MetadServers } from '../peers/metad/servers.js';
 

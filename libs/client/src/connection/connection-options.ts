@@ -1,5 +1,5 @@
 // Only an index signature of `any` accepts interface types, such as `NodeConnectionOptions`.
-// eslint-disable-next-line @typescript-eslint/no-explicit-any
+// oxlint-disable-next-line typescript/no-explicit-any
 type UnlistedOption = any;
 
 /** Options for the NATS client (`@nats-io/transport-node`). Unlisted options are passed on too. */
