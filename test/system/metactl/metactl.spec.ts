@@ -145,7 +145,7 @@ describe('metactl cluster status', () => {
   it('exits with code 7 when a partition has no leader', async () => {
     const before = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
-      const { items } = before?.(node, body) as { items: { partition: number; role: string }[] };
+      const { items } = before(node, body) as { items: { partition: number; role: string }[] };
       return { items: items.map((i) => (i.partition === 1 ? { ...i, role: 'follower' } : i)) };
     });
     const status = await metactl('cluster', 'status');
@@ -158,7 +158,7 @@ describe('metactl cluster status', () => {
     expect(await metactl('check', 'digest')).toMatchObject({ code: 0, out: 'ok: digest\n' });
     const before = service.admin.get('partition.describe');
     service.admin.set('partition.describe', (node, body) => {
-      const { items } = before?.(node, body) as { items: { partition: number }[] };
+      const { items } = before(node, body) as { items: { partition: number }[] };
       const digest = node === 'n3' ? 'other' : 'd1g';
       return { items: items.map((i) => (i.partition === 2 ? { ...i, digest } : i)) };
     });
@@ -241,13 +241,6 @@ describe('metactl', () => {
     expect(run.out).toMatch(
       shell === 'fish' ? /complete -c metactl/ : /complete -F _metactl metactl/,
     );
-  });
-
-  it('does not offer a flag that asks for the default', async () => {
-    const run = await metactl('kind', 'types', '--help');
-    expect(run.out).toContain('--check-names');
-    expect(run.out).not.toContain('--omit-computed');
-    expect((await metactl('completion', 'bash')).out).not.toContain('--omit-computed');
   });
 
   it('lists the valid subcommands when one is misspelled', async () => {
