@@ -29,6 +29,10 @@ import { PageController } from './serving/page.controller.js';
  * One poll per second serves all viewers, so the view is not from one instant. The page consists of
  * Preact modules that the service's own build compiles, which avoids a second toolchain at the
  * price of more requests on the first visit.
+ *
+ * The page offers an action only if it can work. For example, a new leader must be a voter whose
+ * node is up and not drained, and members can be changed only while the system partition has a
+ * leader.
  */
 @Module({
   imports: [

@@ -215,6 +215,9 @@ export class NodeLifecycle {
   /**
    * Goes on serving while the readiness probe fails, because a load balancer sends requests until it
    * has noticed the stop. A fatal error ends the delay.
+   *
+   * A node that is still starting has no delay. During the delay, and while a node is drained, each
+   * HTTP connection is closed after its next response.
    */
   private async delayStop(): Promise<void> {
     const { stopDelayMs: ms } = this.configuration;

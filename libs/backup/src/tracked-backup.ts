@@ -49,6 +49,11 @@ const repairPauseMs = 3_600_000;
 /**
  * Updates, verifies and describes a backup, and keeps track of its damage. Damage is recorded in the
  * backup and in the cluster, because a verification may be unable to write to one of them.
+ *
+ * The record in the backup is the file `damage.json`. If the backup is read-only or the cluster is
+ * unreachable, a verification warns that it could not record its result, and keeps its exit code.
+ * While damage is known, `status` and `create` print it instead of the restorable times, in JSON as
+ * `damage`, and a subcommand that makes a backup before it changes the cluster stops.
  */
 export class TrackedBackup {
   private readonly notes: BackupNotes;

@@ -77,7 +77,14 @@ export const certificateMetrics = (
 const readerOfFile = (path: string | null | undefined): Certificates =>
   createCertificateReader(() => path && readPemFile(path));
 
-/** Knows the certificates on which this node depends, and when they expire. */
+/**
+ * Knows the certificates on which this node depends, and when they expire.
+ *
+ * The use `https` is the chain that the node serves. `https-client` is the authorities in
+ * `METAD_HTTP_TLS_CA` whose clients were connected in the last 24 hours, and the one that expires
+ * last. `broker`, `buckets` and `database` are the chains of the servers that the node uses, and
+ * with the suffix `-client` they are the node's certificates for those servers.
+ */
 @Injectable()
 export class CertificateMonitor implements OnModuleInit, OnModuleDestroy {
   https: HttpsCertificates | null = null;

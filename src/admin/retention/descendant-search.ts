@@ -37,7 +37,11 @@ export interface FoundDescendants {
 
 export const NO_DESCENDANTS: FoundDescendants = { records: [], unsearchedKinds: [] };
 
-/** Finds the descendants of a deleted record, which are erased with it. */
+/**
+ * Finds the descendants of a deleted record, which are erased with it.
+ *
+ * Each descendant gets an erasure of its own. The reply counts them, and names the first 100.
+ */
 @Injectable()
 export class DescendantSearch {
   constructor(

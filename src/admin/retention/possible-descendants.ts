@@ -5,6 +5,8 @@ import type { ErasedRecord } from '@metad/state-machine';
  * Collects the records of removed kinds that may have been descendants of an erased record. A kind's
  * parent is forgotten with its declaration, but the id of a descendant has all key values of its
  * ancestor. The id of an unrelated record can have them too, so these records are only reported.
+ *
+ * The reply names the first 100 of them, and `metactl` exits with code 7 after the erasure.
  */
 export class PossibleDescendants {
   readonly keyValues: readonly string[];

@@ -18,6 +18,9 @@
  *
  * An explicit renewal has slots and a rate of its own, and waits at no other stage, so that no
  * other work can end a lease. Renewals beyond those slots are ordinary commands.
+ *
+ * Exceeding the quota `commands` in a cluster of several nodes restricts a namespace at once, as
+ * exceeding the quota `lists` does.
  */
 import { Injectable } from '@nestjs/common';
 import { isExplicitRenewal } from '@metad/contract';

@@ -11,6 +11,9 @@ const checkIntervalMs = 2_000;
 /**
  * Resolves with a description of another cluster's tables in the database and of the way to keep that
  * cluster's data, or with null if there are none. Must reject if the database does not answer.
+ *
+ * A node looks in its own schema. If that has the default name, the node also looks for a cluster
+ * of the same name in the schemas `metad` and `metad_<member>`, as far as its role may read them.
  */
 export type TablesCheck = () => Promise<string | null>;
 

@@ -18,7 +18,14 @@ const entriesMax = 1_000;
 
 type Settings = Pick<Configuration, 'dataDir' | 'cluster' | 'node' | 'ignoresRestore'>;
 
-/** Throws `DirectoryError` if the node has no cluster to join, and its restored data lies nearby. */
+/**
+ * Throws `DirectoryError` if the node has no cluster to join, and its restored data lies nearby.
+ *
+ * The check applies only if the node has no data and no node of its cluster is ready. It looks for
+ * a restore or migration of this node that has never been started: in the parent of the data
+ * directory, in that parent's entries, and in the entries of the data directory. It also fails if
+ * the parent holds a node's files that cannot be read.
+ */
 export async function rejectFoundingNearRestore(
   settings: Settings,
   findServingNode: () => Promise<string | null>,

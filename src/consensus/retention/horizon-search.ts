@@ -37,6 +37,9 @@ export interface FoundHorizon {
  *   could skip that entry.
  * - Within a term, it also stops if the leader's monotonic clock shows that an entry is too recent.
  * - An entry whose timestamp went backward is removed only together with a later, plausible entry.
+ *
+ * If removed entries came from a leader whose clock was ahead, questions about the past fail for
+ * all times up to the timestamps of those entries.
  */
 @Injectable()
 export class HorizonSearch {

@@ -38,6 +38,11 @@ interface Run {
  * `decisions/p<partition>.v1` is a ring of slots, each a big-endian log index and the digest after
  * that entry. Slots are written in the turn that applies the entries, so they survive a kill. They
  * are not synced: a missing slot only makes the comparison more cautious.
+ *
+ * For a difference that is older than the journal, the error names only a range and some
+ * candidates. Among entries whose results no reachable node has recorded, new rules are refused if
+ * they reject a write or delete a record. Other differences there cannot be detected, and cause
+ * only a warning.
  */
 @Injectable()
 export class DecisionJournal {

@@ -40,6 +40,8 @@ const placementTimeoutMs = 5_000;
 /**
  * Collects a status report from every node and combines the reports into the cluster status that
  * the dashboard shows. Also tracks how long each node has been down.
+ *
+ * A node that has not answered within 0.8 s is shown as "Silent".
  */
 @Injectable()
 export class ClusterStatusCollector {

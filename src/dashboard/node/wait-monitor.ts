@@ -38,6 +38,10 @@ const uncheckedReport = ({ kind }: KindDeclaration, unchecked: string): KindWait
 /**
  * Searches the SQL tables for each kind's longest wait and for a record with an error. Kinds whose
  * records cannot wait are never read.
+ *
+ * The search runs every five seconds, or up to two minutes apart if it is slow, and also sets
+ * `metad_oldest_waiting_seconds`. The node remembers the starts of the longest waits until it
+ * restarts, so writes do not reset that metric even in a kind without history.
  */
 @Injectable()
 export class WaitMonitor implements OnModuleInit, OnModuleDestroy {

@@ -13,6 +13,8 @@ const samplesPerCollection = 5;
  *
  * The garbage of those timers would then fill both semi-spaces again. Collecting it every few
  * seconds leaves most of their pages untouched, and therefore not resident.
+ *
+ * When the load returns, the node is slower for a few seconds.
  */
 export class IdleHeapShrinker {
   private idleSamples = 0;

@@ -2,6 +2,10 @@
  * Relates history rows of other incarnations to the current logs. A change of the layout gives the
  * records other partitions and log indexes, and partition 0 stores where the former logs ended. It
  * knows nothing of an incarnation that was abandoned by restoring an earlier backup.
+ *
+ * A repeated erasure can delete more than it did at first. Suppose that a record is erased, the
+ * layout is changed, and a record with the same id is created. After a return to the backup from
+ * before that change, its erasure also deletes the retained rows of the new record.
  */
 import type { SqlSession } from '@metad/projection';
 import type { FormerLayout } from '@metad/state-machine';

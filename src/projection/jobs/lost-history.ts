@@ -22,6 +22,8 @@ const UNDEFINED = new Set(['42P01', '42703']);
  * has the same key, and it is not lost if the rebuild has replayed the changes that it stood for.
  * Rows up to the replicated horizon are not counted, because retention gives them up. Neither
  * are rows that an erasure has yet to delete from the live table.
+ *
+ * A rollback that passes its verification switches regardless of this number, and logs it.
  */
 export async function countLostHistoryRows(
   database: SqlDatabase,

@@ -27,6 +27,11 @@ import {
 /**
  * The table that receives the history rows which would otherwise be dropped with a replaced table.
  * No kind or custom projection can have this name, because it contains two consecutive underscores.
+ *
+ * The table is created when it is first needed, and gains the columns of an origin with its first
+ * row that has one. Retention trims the rows of another incarnation by their time, and those of a
+ * former layout as soon as the horizon of any partition has passed them. A change of the layout
+ * with `--drop-history` removes the rows from before its backup.
  */
 export const RETAINED_HISTORY_TABLE = 'history__retained';
 

@@ -19,6 +19,9 @@ type Verification = VerificationReport & { readonly log?: readonly LogCheck[] };
  * Checks a projection's live tables. The job ends as `done` also if it finds a defect. The tables of
  * current records are rebuilt from a snapshot, so it falls to the job of the history to show that
  * the log reproduces the records.
+ *
+ * That job replays each local replica from its oldest usable snapshot or its first entry. The
+ * report omits a partition in which retention has overtaken the replay.
  */
 export class VerificationTask implements JobTask {
   readonly rebuilder = null;

@@ -47,6 +47,10 @@ type Heads = readonly (readonly [PartitionId, LogIndex])[];
  * Verifies what the readers of a projection get: its live tables, their checkpoints and its views.
  * If the projection is stopped, its tables are verified at their current checkpoint. Throws
  * `DatabaseWentBack` if the database has lost rows that were written.
+ *
+ * Running tables must first reach the entries that this node had applied when the job began. The
+ * job fails if the tables of a partition do not advance for a minute, for example because the node
+ * that writes them has stopped the projection.
  */
 export async function verifyLiveProjectionTables(
   ports: LiveVerificationPorts,

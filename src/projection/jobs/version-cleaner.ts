@@ -94,6 +94,8 @@ export class VersionCleaner {
    * Drops a projection's table versions that are in the state `previous` or `outdated`, except
    * version number `kept`. A history table is dropped only after the rows that the live table lacks
    * have been copied; see `retainHistoryRows`. Logs and returns a message if there were any.
+   *
+   * If that copy fails, the table stays until the next rebuild.
    */
   async dropPrevious(
     projection: string,

@@ -27,6 +27,8 @@ const unprojectedMax = 20_000;
  * class is instantiated only if tracing is configured.
  *
  * The log omits the context because it would enlarge every entry, and a retry may have another one.
+ *
+ * `METAD_TRACE_RATIO` samples by commandId, so all nodes keep the same commands.
  */
 export class CommandTracer {
   /**

@@ -36,6 +36,9 @@ const OTHERS = readdirSync(join(root, 'docs/operations')).filter(
   (page) => ![...FIRST, ...LAST, 'production.md', 'maintenance.md'].includes(page),
 );
 
+/** The page on backups begins with the emergencies, which need a backup and lose nodes. */
+const inRunningOrder = (guide) => guide.replace(/^([^]*)(\n## Back up\n[^]*)$/, '$2$1');
+
 const COMMAND =
   /`metactl\s([^`]+)`|\bmetactl (.+?)(?: > (\S+))?(?: +# (?:exits with code (\d)|.*)$| &&|$)/gm;
 
@@ -242,7 +245,7 @@ describeWith(missingNatsServer() ?? missingS3Server(), 'the operating guides', (
     });
 
     it.each([...FIRST, ...OTHERS, ...LAST])('the commands of %s exit as it says', async (page) => {
-      const guide = readGuide(page);
+      const guide = inRunningOrder(readGuide(page));
       await writeRecords();
       for (const [, sql] of guide.matchAll(/^```sql\n(UPDATE[^`]+)/gm))
         await cluster.rows('n1', sql);

@@ -90,7 +90,11 @@ const SYSTEM = asPartitionId(0);
 const patienceMs = 60_000;
 const againMs = 250;
 
-/** Backup source that reads a running cluster through the admin API of its nodes. */
+/**
+ * Backup source that reads a running cluster through the admin API of its nodes.
+ *
+ * A run waits up to a minute for nodes that are restarting, and replicas may move meanwhile.
+ */
 export class AdminApiBackupSource implements BackupSource {
   private node: string;
   private members: readonly string[] = [];

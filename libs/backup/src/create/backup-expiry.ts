@@ -13,6 +13,9 @@ const snapshotsPerPeriod = 4;
  * Implements `--keep`: drops the part of a backup that precedes the newest snapshot that is older
  * than the retention period. Time is measured as the partition's age, which derives from monotonic
  * clocks and never runs fast, so a wrong wall clock cannot expire anything.
+ *
+ * The backup keeps all of partition 0, which holds no records. A range before a gap expires in the
+ * same way as the others.
  */
 export class BackupExpiry {
   constructor(

@@ -8,7 +8,12 @@ export interface FileOwner {
   readonly gid: number;
 }
 
-/** If this process runs as root, returns the first other user that owns one of the paths. */
+/**
+ * If this process runs as root, returns the first other user that owns one of the paths.
+ *
+ * A restore passes the data directory, that directory's parent and the settings file, in this
+ * order.
+ */
 export function findUnprivilegedOwner(paths: readonly string[]): FileOwner | undefined {
   if (process.getuid?.() !== 0) return undefined;
   const existing = paths.filter((path) => existsSync(path)).map((path) => statSync(path));

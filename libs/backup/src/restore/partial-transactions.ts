@@ -13,7 +13,12 @@ import {
 } from '@metad/state-machine';
 import type { ReplayTarget } from './replayed-partition.js';
 
-/** Finds the transactions that `--keep-partial-transactions` restores only in part. */
+/**
+ * Finds the transactions that `--keep-partial-transactions` restores only in part.
+ *
+ * The transactions within a starting snapshot cannot be named, so a message only says that there
+ * may be some.
+ */
 export class PartialTransactions {
   private readonly found = new Set<string>();
 

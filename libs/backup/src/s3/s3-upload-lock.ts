@@ -21,6 +21,9 @@ const retryMsMax = 5_000;
  * Not every store has conditional writes. A run therefore writes an object of its own and then lists
  * the objects of all runs. Of two runs, at least the later one sees the other, withdraws, and tries
  * again after a random pause.
+ *
+ * These objects are below `locks/`. They keep out other machines, while the lock of the staging
+ * directory keeps out other runs on the same machine.
  */
 export class S3UploadLock {
   private readonly name = `${FOLDER}${randomUUID()}.metad-upload`;

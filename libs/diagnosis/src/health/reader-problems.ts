@@ -12,6 +12,8 @@ export const isLateReader = ({ behindMs }: ReaderStatus): boolean => behindMs > 
 /**
  * Warns of the named readers that stay behind or missing. The nodes' reports only count them,
  * because their names are private. A requester that cannot list them still gets the count.
+ *
+ * The warning begins after 30 seconds.
  */
 export async function findReaderWarnings(
   requester: AdminRequester,

@@ -21,6 +21,9 @@ const FLAGS = {
 /**
  * `metactl node wait n1` opens its own connection, because the broker may start later than the
  * command. It uses only operations that the role `jobs` has.
+ *
+ * A node has caught up when it has applied the entries that were committed when the wait began, and
+ * its tables must be live or paused. The log line `ready` does not wait for the tables.
  */
 export const waitForNodes = offlineSubcommand(FLAGS, async (printer, values, ...named) => {
   const { timeout = defaultTimeoutMs, quiet, context } = values;

@@ -6,6 +6,9 @@ import { describeReadModels } from './model-warnings.js';
 /**
  * Returns a warning for each `history` model, in any namespace, whose tables have not reached the new
  * horizons. Such a model can no longer read the events in between.
+ *
+ * A version that is not running is judged by its last report. If the leader has changed since then,
+ * the cluster may not know what that version needs, so a `records` model can get the warning too.
  */
 export async function describeStrandedModels(
   session: MetactlSession,

@@ -54,6 +54,9 @@ export interface UndoChecks {
  * form a group, which one transaction reverts, and a conflict of one record excludes the whole group.
  * Excluded records release nothing, so the rest is planned again until no conflict is left. A rejected
  * interim state is no conflict, because the planner may find another.
+ *
+ * A group that exceeds the limits of a transaction is written one record at a time. A conflict that
+ * appears during those writes does not exclude the other records.
  */
 export async function planUndo(
   { writes, ...selection }: UndoSelection,

@@ -2,6 +2,10 @@
  * Creates the secondary indexes of rebuilt tables. PostgreSQL builds an index from a full table much
  * faster than it maintains the index row by row. Each index has its own transaction, so an
  * interrupted rebuild creates only the remaining ones.
+ *
+ * A throttled rebuild has its indexes from the start, which is slower. So does one that starts
+ * again because creating an index kept failing, for example at a pooler's query timeout or at
+ * `temp_file_limit`.
  */
 import { PeriodicTask, type Clock } from '@metad/foundation';
 import {

@@ -37,6 +37,10 @@ const describeCause = (error: unknown): string =>
 /**
  * Gives the new tables of a rebuild or rollback the indexes that an administrator has added to the
  * live tables. `planIndexCopies` has the rules. An index that cannot be copied never fails the job.
+ *
+ * An index is lost if PostgreSQL rejects its copy, or if it is invalid because `CREATE INDEX
+ * CONCURRENTLY` has failed or is still running. A unique index or exclusion constraint is reported
+ * as lost too, because its copy is a plain index.
  */
 export class IndexCopier {
   /** The indexes that the latest call of `copyAll` could not keep. */

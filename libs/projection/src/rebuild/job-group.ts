@@ -5,6 +5,8 @@
  *
  * After their load, rebuilds finish one at a time: they catch up, create indexes, verify and switch.
  * The others share one connection for their batches, so that the pool has room for the live tables.
+ *
+ * A verification of `history` has replays of its own, and so has each job of `--all-nodes`.
  */
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';

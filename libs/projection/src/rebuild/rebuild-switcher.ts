@@ -47,11 +47,15 @@ export class RebuildSwitcher {
   /**
    * Switches queries to the rebuilt tables. With the writers of the live tables blocked, it
    * advances the new tables to exactly the live checkpoints, compares the row digests, and
-   * redirects the SQL views. Queries are not blocked. If a long query holds a lock on the views,
-   * the writers resume and the switch is retried.
+   * redirects the SQL views. Only that last step blocks queries. If a long query holds a lock on
+   * the views, the writers resume and the switch is retried.
    *
    * Returns whether the old and new checkpoints were equal, or null if they were not compared.
    * Equal checkpoints do not prove that the stored rows are equal; see `countDifferingRows`.
+   *
+   * The projection's writers, and all projections on this node, wait for about as long as the last
+   * pass took, plus about a dozen round trips to the database. Queries wait for the last two of
+   * these. Wrong rows in the replaced tables do not prevent the switch.
    */
   activate(): Promise<boolean | null> {
     const { processor, database } = this.ports;

@@ -47,6 +47,12 @@ async function reloadWhenProviderReturns(): Promise<void> {
 /**
  * Loads the sign-in options and completes a pending sign-in. Runs before the first render, and
  * rejects if the sign-in fails.
+ *
+ * The page keeps a refresh token in `sessionStorage` too, and renews the ID token after three
+ * quarters of its lifetime. If the provider is unreachable, the user stays signed in and the page
+ * retries. A duplicated tab has the same refresh token, so a provider that rotates it may end both
+ * sessions. After a sign-out, or within seconds of a revocation, the page removes all data and
+ * closes its dialogs.
  */
 export async function initializeSignIn(): Promise<void> {
   offered = await fetchSignInOptions();

@@ -41,6 +41,10 @@ export function LifecycleBadge({ kind, record }: RecordProps) {
 /**
  * Renders how long a record had waited when it was read. The time does not count on, because the
  * page would not notice the end of the wait.
+ *
+ * A record that was never reconciled waits since its creation, even if its kind became `reconciled`
+ * later. In a kind without history, only the time since the last write is certain. Waiting times
+ * and countdowns use the browser's clock.
  */
 export function WaitingTime({ wait }: { readonly wait: Wait }) {
   const { since, orEarlier } = wait;

@@ -45,6 +45,13 @@ function describeCommand(kind: KindDeclaration, form: CommandForm): string {
 /**
  * Opens a dialog with a form for a command. The command carries the displayed record version as a
  * precondition. If someone has edited the record in the meantime, the dialog shows those changes.
+ *
+ * A blank list, map or labels field with a default stores the empty value. Any other blank field
+ * gets its default, or has no value. The form refuses a number that a double would round, and a
+ * name that is given twice. The form of a patch also refuses a new `null` member of an object, and
+ * the removal of a member that has a default. It shows a field with `commandsOnly` as not editable.
+ * Only the form of a deletion asks the user to overrule an owner, because ownership prevents
+ * nothing else.
  */
 export function openRecordDialog(command: CommandForm, target: FormTarget): void {
   const { kind, record: opened } = target;

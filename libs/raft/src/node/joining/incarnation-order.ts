@@ -46,6 +46,8 @@ export function parseIncarnation(id: string): RestoredIncarnation | null {
 /**
  * Returns true if `one` is a newer incarnation of the same cluster than `other`, so that `other`
  * must not serve. Returns false for unknown ids and for unrelated clusters.
+ *
+ * A node of `other` stops at its start, or within about 2 seconds of reaching a node of `one`.
  */
 export function supersedes(one: IncarnationLineage, other: IncarnationLineage): boolean {
   const { incarnation: id, former = [] } = one;

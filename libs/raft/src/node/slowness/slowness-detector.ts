@@ -11,6 +11,10 @@
  *
  * A node that has stopped leading has less work, and may look healthy for that reason alone. It
  * therefore stays slow for `slowReturnMs` after its delay has ended, and longer after each relapse.
+ *
+ * A slow node still leads if no other voter can, and for a minute after a manual transfer unless
+ * its disk hangs. While its disk hangs, it buffers up to 16 MiB of new entries, and then ignores
+ * its leaders until the disk works again.
  */
 import type { NodeName } from '@metad/foundation';
 import { DecodeError } from '../../codec/index.js';
