@@ -1,10 +1,3 @@
-import { connect, errors, type NatsConnection } from '@nats-io/transport-node';
-import type { CommandWarning } from '@metad/contract';
-import { openBrokerConnection } from '@metad/foundation';
-import { DeferredConnection } from './deferred-connection.js';
-import { natsOptionsOf } from './nats-options.js';
-import type { WireConnection } from './wire-connection.js';
-
 // Only an index signature of `any` accepts interface types, such as `NodeConnectionOptions`.
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
 type UnlistedOption = any;
@@ -51,26 +44,4 @@ export interface OpenConnectionOptions {
    * for `MetadClient.connect`, false for the Nest module.
    */
   readonly waitForConnection?: boolean;
-}
-
-/** A NATS connection that the client opened and must close. */
-export interface ClosableNatsConnection extends WireConnection {
-  close(): Promise<void>;
-}
-
-/** Connects to NATS. After the first success, the connection reconnects indefinitely. */
-export async function openConnection(
-  options: OpenConnectionOptions,
-  onWarning: (warning: CommandWarning) => void,
-): Promise<ClosableNatsConnection> {
-  const natsOptions = natsOptionsOf(options, onWarning);
-  const open = (): Promise<NatsConnection> => openBrokerConnection(connect, natsOptions);
-  if (options.waitForConnection !== false) return open();
-  try {
-    return await open();
-  } catch (error) {
-    // Do not retry in the background if the options are invalid, because every attempt would fail.
-    if (error instanceof errors.InvalidArgumentError) throw error;
-    return new DeferredConnection(open, error);
-  }
 }
