@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { systemClock } from '@metad/client/wire/system-clock.js';
 import { SagaCommands } from '@metad/foundation';
-import { PositionCompacted } from '../events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import { LostEventCounter } from '../events/lost-event-counter.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { EventCursors } from './event-cursors.js';

@@ -35,7 +35,7 @@ import { RaftNodeResources } from '../consensus/raft/raft-node-resources.js';
 import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { createApplicationEvent } from '../events/declared-events.js';
 import { ApplicationHandlers } from '../events/application-handlers.js';
-import { PositionCompacted } from '../events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import { HandlerCaller } from '../events/handler-caller.js';
 import { ClusterEntrySource } from '../events/cluster-entry-source.js';
 import { LostEventCounter } from '../events/lost-event-counter.js';

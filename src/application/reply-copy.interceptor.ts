@@ -1,7 +1,7 @@
 import type { CallHandler, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { map, type Observable } from 'rxjs';
 import { parseJson } from '@metad/foundation';
-import { encodeJson } from '../transport/pre-encoded-json-reply.js';
+import { encodeJson } from '@metad/contract/requests';
 import { incomingRequestOf } from './incoming-request-of.js';
 
 /**

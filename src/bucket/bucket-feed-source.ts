@@ -11,7 +11,7 @@ import { CLOCK } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { PartitionDirectory } from '../consensus/state/partition-directory.js';
-import { SnapshotBarrier, WatchService, type WatchSink } from '../watch/index.js';
+import { SnapshotBarrier, WatchService, type WatchSink } from '@metad/reads';
 import { BucketFeed } from './bucket-feed.js';
 import { BucketMapping } from './bucket-mapping.js';
 

@@ -6,7 +6,7 @@ import { ConsensusModule } from '../consensus/consensus.module.js';
 import { MembershipModule } from '../consensus/membership/membership.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { LimitsModule } from '../limits/limits.module.js';
-import { WatchModule } from '../watch/index.js';
+import { WatchModule } from '../watch/watch.module.js';
 import { BucketAdministration } from './bucket-administration.js';
 import { BucketConnector } from './bucket-connector.js';
 import { BucketFeedSource } from './bucket-feed-source.js';

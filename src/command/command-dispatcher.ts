@@ -4,7 +4,7 @@ import type { PartitionId } from '@metad/foundation';
 import { commandMayRemoveSecrets, secretsRemovedIn } from '@metad/kinds/rules';
 import { isLockCommand, replyOutcomeName } from '@metad/state-machine';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import { PreEncodedJsonReply } from '@metad/contract/requests';
 import type { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandForwarder } from './command-forwarder.js';
 import { CommandProposer } from './command-proposer.js';

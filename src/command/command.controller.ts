@@ -3,7 +3,7 @@ import { CommandBus } from '@nestjs/cqrs';
 import { Ctx, MessagePattern } from '@nestjs/microservices';
 import { asPartitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import type { PreEncodedJsonReply } from '@metad/contract/requests';
 import { MESSAGE_PATTERNS } from '../transport/patterns.js';
 import { AcceptsCommands } from './accepts-commands.decorator.js';
 import { SubmitCommand } from './submit-command.js';

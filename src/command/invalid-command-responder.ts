@@ -10,7 +10,7 @@ import { ConsensusService } from '../consensus/consensus.service.js';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { PartitionStateMachines } from '../consensus/state/partition-state-machines.js';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import { PreEncodedJsonReply } from '@metad/contract/requests';
 import type { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandDispatcher } from './command-dispatcher.js';
 import type { InFlightCommand } from './in-flight-command.js';

@@ -1,10 +1,12 @@
 import { CommandHandler, type ICommandHandler } from '@nestjs/cqrs';
-import { requireSingleNamespaceForCommand } from '@metad/contract/requests';
+import {
+  requireSingleNamespaceForCommand,
+  type PreEncodedJsonReply,
+} from '@metad/contract/requests';
 import type { PartitionId } from '@metad/foundation';
 import { withDeclaredError } from '@metad/kinds/rules';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { asMetadError } from '../transport/incoming-request.js';
-import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import type { AdmissionTicket } from './admission/admission-ticket.js';
 import { CommandAdmission } from './admission/command-admission.js';
 import { CommandDispatcher } from './command-dispatcher.js';

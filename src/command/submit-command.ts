@@ -1,7 +1,7 @@
 import { Command } from '@nestjs/cqrs';
 import type { PartitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import type { PreEncodedJsonReply } from '@metad/contract/requests';
 
 /**
  * The Nest CQRS command that asks the cluster to commit and apply a client's command.

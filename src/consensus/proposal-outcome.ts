@@ -57,16 +57,6 @@ export function proposalDroppedError(
   return new MetadError(code, message, { partition, leader, retryAfterMs });
 }
 
-/**
- * Builds the PARTITION_MOVED error for a client that used an outdated partition map and reached the
- * wrong leader.
- */
-export function partitionMovedError(owner: PartitionId, generation: number): MetadError {
-  const message = `the key belongs to partition ${owner}; refresh the partition map`;
-  const details = { partition: owner, generation, retryAfterMs: 0 };
-  return new MetadError('PARTITION_MOVED', message, details);
-}
-
 export function outcomeUnknownError(
   partition: PartitionId,
   reason: string,

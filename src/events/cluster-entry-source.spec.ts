@@ -4,7 +4,7 @@ import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { assigned, placed } from '../../test/fixtures/projection/applied-log.js';
 import { PlacedLog, payloadBytesMax } from '../../test/fixtures/projection/placed-log.js';
 import type { ClusterEntrySource } from './cluster-entry-source.js';
-import { PositionCompacted, type LogReader, type PartitionImage } from './event-source.js';
+import { PositionCompacted, type LogReader, type PartitionImage } from '@metad/reads';
 import { peerImagesMax } from './remote/entry-server.js';
 import { idleMsMax } from './remote/protocol.js';
 

@@ -4,13 +4,18 @@ import { asLogIndex, invariant } from '@metad/foundation';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import type { Logger } from '../common/logger.js';
 import { CLOCK, LOGGER } from '../common/tokens.js';
-import type { AllPartitionsEntrySource, LogReader, PartitionImage } from './event-source.js';
+import type {
+  AllPartitionsEntrySource,
+  LogReader,
+  PartitionImage,
+  RecordScope,
+  RetentionHorizon,
+} from '@metad/reads';
 import { LocalEntrySource } from './local-entry-source.js';
 import type { LogCheck, LogChecker } from './log-check.js';
 import { PartitionFollower } from './remote/partition-follower.js';
 import { pollWaitMs, reportSilenceMsMax } from './remote/protocol.js';
 import { RemoteEntrySource } from './remote/remote-entry-source.js';
-import type { RecordScope, RetentionHorizon } from './replay-ports.js';
 import { REPLICA_ACCESS, type ReplicaAccess } from './replica-ports.js';
 
 /**

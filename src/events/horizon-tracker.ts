@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import type { RetentionHorizon } from './replay-ports.js';
+import type { RetentionHorizon } from '@metad/reads';
 
 /** Maximum number of erasures that a reader can skip to. An older one counts as an event. */
 export const trackedErasuresMax = 1_000;

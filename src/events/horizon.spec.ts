@@ -6,7 +6,7 @@ import {
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
-import type { LogReader } from './event-source.js';
+import type { LogReader } from '@metad/reads';
 import { trackedErasuresMax } from './horizon-tracker.js';
 import { LocalEntrySource } from './local-entry-source.js';
 

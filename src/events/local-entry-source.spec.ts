@@ -6,7 +6,7 @@ import {
   partitionsUpTo,
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
-import { PositionCompacted, cachedReplaysMax } from './event-source.js';
+import { PositionCompacted, cachedReplaysMax } from '@metad/reads';
 import { LocalEntrySource } from './local-entry-source.js';
 
 const one = asPartitionId(1);

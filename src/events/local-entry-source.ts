@@ -12,20 +12,16 @@ import {
   type AppliedLogEntrySource,
   type LogReader,
   type LogReaderType,
-} from './event-source.js';
+  type RecordScope,
+  type RetentionHorizon,
+} from '@metad/reads';
 import {
   lowestReplayableIndex,
   PartitionLogReplay,
   type ReplayedPartitionRecords,
 } from './partition-log-replay.js';
 import { Replayer } from './replayer.js';
-import {
-  LOG_REPLAY_DEPENDENCIES,
-  NO_HORIZON,
-  type LogReplayDependencies,
-  type RecordScope,
-  type RetentionHorizon,
-} from './replay-ports.js';
+import { LOG_REPLAY_DEPENDENCIES, NO_HORIZON, type LogReplayDependencies } from './replay-ports.js';
 
 /** Assumed memory size of an applied entry whose real size is not known. */
 const ENTRY_BYTES = 1_024;

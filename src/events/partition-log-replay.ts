@@ -3,8 +3,8 @@ import { asLogIndex, asLogTime, asRaftTerm, invariant } from '@metad/foundation'
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { TimeSlicer } from '@metad/projection';
 import { replayLog, ReplayGap, type Entry } from '@metad/raft';
-import { PositionCompacted } from './event-source.js';
-import type { LogReplayStateMachine, LogReplayDependencies, RecordScope } from './replay-ports.js';
+import { PositionCompacted, type RecordScope } from '@metad/reads';
+import type { LogReplayStateMachine, LogReplayDependencies } from './replay-ports.js';
 
 const READ_BYTES = 256 * 1024;
 

@@ -1,5 +1,5 @@
 import type { LogIndex, PartitionId } from '@metad/foundation';
-import type { LogReader } from './event-source.js';
+import type { LogReader } from '@metad/reads';
 
 /** The position of one reader, which still needs the entries after `index`. */
 interface ReaderPosition {

@@ -2,12 +2,7 @@ import type { AppliedEntry, StoredRecord } from '@metad/eventsourcing';
 import type { LogIndex, LogTime, PartitionId } from '@metad/foundation';
 import type { Entry, SnapshotMeta, StateMachine } from '@metad/raft';
 import type { KindChoice } from '@metad/state-machine';
-
-/** Selects the records of a partition. Null selects all namespaces or all kinds. */
-export interface RecordScope {
-  readonly namespace: string | null;
-  readonly kind: KindChoice;
-}
+import type { RetentionHorizon } from '@metad/reads';
 
 /** Reads committed entries from the Raft log, or from the archive if they are older. */
 export interface CommittedLog {
@@ -54,14 +49,6 @@ type ReplayMachineFactory = (
   partition: PartitionId,
   onApplied: (entry: AppliedEntry) => void,
 ) => LogReplayStateMachine;
-
-/** The end of the part of a partition's history that retention has removed. */
-export interface RetentionHorizon {
-  /** The index of the last removed entry, or 0 if no entry has been removed. */
-  readonly index: number;
-  /** A time in milliseconds since the epoch. No removed entry has a later timestamp. */
-  readonly at: number;
-}
 
 export const NO_HORIZON: RetentionHorizon = { index: 0, at: 0 };
 

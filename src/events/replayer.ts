@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import { cachedReplaysMax, type LogReader } from './event-source.js';
+import { cachedReplaysMax, type LogReader } from '@metad/reads';
 import { PartitionLogReplay } from './partition-log-replay.js';
 import type { LogReplayDependencies } from './replay-ports.js';
 

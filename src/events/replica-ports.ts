@@ -1,7 +1,6 @@
 import type { PartitionId } from '@metad/foundation';
-import type { PartitionImage } from './event-source.js';
+import type { PartitionImage, RecordScope } from '@metad/reads';
 import type { ReplayedPartitionRecords } from './partition-log-replay.js';
-import type { RecordScope } from './replay-ports.js';
 
 /** How long ago a replica was last known to have applied all committed entries. */
 export interface Freshness {

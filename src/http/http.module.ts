@@ -7,7 +7,7 @@ import { CommonModule } from '../common/common.module.js';
 import type { Logger } from '../common/logger.js';
 import { NODE_CONFIGURATION_TOKEN, LOGGER } from '../common/tokens.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
-import { WatchModule } from '../watch/index.js';
+import { WatchModule } from '../watch/watch.module.js';
 import { ApiController } from './api.controller.js';
 import { ErrorFilter } from './error.filter.js';
 import { OpenApiController } from './openapi/openapi.controller.js';

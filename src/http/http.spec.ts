@@ -21,7 +21,7 @@ import type { NatsRequester } from '@metad/client/wire/nats-requester.js';
 import { LocalNodeInfo } from '../common/local-node-info.js';
 import { FakeWatchLog } from '../watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../watch/testing/watched-node.js';
-import { WatchService, type WatchSink } from '../watch/index.js';
+import { WatchService, type WatchSink } from '@metad/reads';
 import {
   applyTestKind,
   GPU_POOL_TEST_KIND,

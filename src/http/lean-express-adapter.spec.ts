@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { Controller, Get, HttpCode, Module, Post, Req } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import { PreEncodedJsonReply } from '@metad/contract/requests';
 import { ConnectionLimitingExpressAdapter } from './connection-limiting-express-adapter.js';
 import { DroppedConnectionCounter } from './open-connections.js';
 

@@ -1,7 +1,7 @@
 import { IncomingMessage, ServerResponse, type ServerOptions } from 'node:http';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import type { Express, Request, Response } from 'express';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
+import { PreEncodedJsonReply } from '@metad/contract/requests';
 import { sendJson } from './http-answer.js';
 
 type MessageClasses = Pick<ServerOptions, 'IncomingMessage' | 'ServerResponse'>;

@@ -1,6 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { DEFAULT_API_LIMITS, formatMultiPartitionPosition } from '@metad/contract';
-import type { ValidatedQueryRequest } from '@metad/contract/requests';
+import { PreEncodedJsonReply, type ValidatedQueryRequest } from '@metad/contract/requests';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { PartitionId } from '@metad/foundation';
 import {
@@ -15,20 +15,14 @@ import type { IndexedPage } from '@metad/state-machine';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import { InMemoryListReader } from './local/in-memory-list-reader.js';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
 import type { ReadBarrier } from './query-ports.js';
 import type { ReadConsistencyEnforcer } from './read-consistency-enforcer.js';
+import type { ListedPartitions } from '@metad/reads';
 
 /** The number of pages that all namespaces together may read in one turn of the event loop. */
 const pagesPerTurnMax = 8;
-
-/** The partitions that can hold the records of a list, and the partition keys that select them. */
-export interface ListedPartitions {
-  readonly partitions: readonly PartitionId[];
-  readonly partitionKeys: readonly string[] | null;
-}
 
 /**
  * Answers a list with one equality filter from memory, as a lookup is answered. Its pages and cursors

@@ -1,8 +1,7 @@
 import { formatLogPosition, incarnationChangedError, MetadError } from '@metad/contract';
 import { parseJson, type PartitionId } from '@metad/foundation';
 import type { CursorOrigin, HistoryScope, SqlRow } from '@metad/kinds/queries';
-import { horizonDetails } from '../events/horizon-details.js';
-import type { RetentionHorizon } from '../events/replay-ports.js';
+import { horizonDetails, type RetentionHorizon } from '@metad/reads';
 import type { QueryRowsWithPartitionCheckpoints } from '../projection/projection-table-reader.js';
 import type { ReadBarrier, ProjectionTables } from './query-ports.js';
 

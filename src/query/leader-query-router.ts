@@ -5,7 +5,7 @@ import { asPartitionId, type PartitionId } from '@metad/foundation';
 import { CommandForwarder } from '../command/command-forwarder.js';
 import { isNoLeaderError, LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import type { QueryAnswer } from './queries.js';
+import type { QueryAnswer } from '@metad/reads';
 
 interface QueryNames {
   readonly namespace: string;

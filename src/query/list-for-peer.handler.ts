@@ -1,8 +1,7 @@
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import { LeaderWaitQueue } from '../command/leader-wait-queue.js';
 import { ListForPeerQuery } from '../transport/list-for-peer.query.js';
-import type { QueryAnswer } from './queries.js';
-import { QueryService } from './query-service.js';
+import { QueryService, type QueryAnswer } from '@metad/reads';
 
 /** Answers a forwarded list from this node's tables. The list is never forwarded again. */
 @QueryHandler(ListForPeerQuery)

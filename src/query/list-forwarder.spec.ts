@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { MetadError } from '@metad/contract';
 import { forwardedListsMax, ListForwarder } from './list-forwarder.js';
-import type { QueryAnswer } from './queries.js';
+import type { QueryAnswer } from '@metad/reads';
 
 const list = { namespace: 'prod', name: 'ListTenants', request: { limit: 3 } };
 const replyOf = (node: string): QueryAnswer => ({ items: [], position: node, lagMs: 0 });

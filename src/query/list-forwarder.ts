@@ -4,7 +4,7 @@ import { asNodeName } from '@metad/foundation';
 import { ReplicaLocator } from '../consensus/replicas/replica-locator.js';
 import { DatabaseLinkMonitor } from '../projection/database-link-monitor.js';
 import { tablesUnreadableError } from '../projection/projection-table-reader.js';
-import type { QueryAnswer } from './queries.js';
+import type { QueryAnswer } from '@metad/reads';
 
 /** Maximum number of lists for which this node waits on other nodes. Further lists are rejected. */
 export const forwardedListsMax = 8_192;

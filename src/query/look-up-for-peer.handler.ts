@@ -1,7 +1,6 @@
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import { LookUpForPeerQuery } from '../transport/look-up-for-peer.query.js';
-import type { QueryAnswer } from './queries.js';
-import { QueryService } from './query-service.js';
+import { QueryService, type QueryAnswer } from '@metad/reads';
 
 /** Answers a look-up for a node that has no replica of the partition. */
 @QueryHandler(LookUpForPeerQuery)

@@ -2,10 +2,7 @@ import { Query } from '@nestjs/cqrs';
 import type { QueryReply, QueryRequest } from '@metad/contract';
 import type { PartitionId } from '@metad/foundation';
 import type { IncomingRequest } from '../transport/incoming-request.js';
-import type { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
-
-/** The reply to a query. Pages and most look-ups are assembled from JSON text. */
-export type QueryAnswer = QueryReply | PreEncodedJsonReply;
+import type { QueryAnswer } from '@metad/reads';
 
 /** The CQRS query that carries a client's read request to `RunQueryHandler`. */
 export class RunQuery extends Query<QueryAnswer> {

@@ -6,8 +6,9 @@ import { applyTestKind, GPU_POOL_TEST_KIND } from '../consensus/kinds/testing/ap
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { queryCatalogOf } from '@metad/kinds/queries';
 import { createQueryService } from './testing/create-query-service.js';
-import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables } from './query-ports.js';
 import { spreadMap } from './testing/spread-map.js';
+import type { RecordLookup } from '@metad/reads';
 
 const known = new KnownKinds();
 const before = queryCatalogOf(known.now);

@@ -2,11 +2,11 @@ import type {
   ProjectionTableReader,
   QueryRowsWithPartitionCheckpoints,
 } from '../projection/projection-table-reader.js';
-import type { InMemoryRecordLookup } from './local/in-memory-record-lookup.js';
 import type { LocalReadBarrier } from './local/local-read-barrier.js';
 
-/** Looks up records by key in the in-memory state machines, never in PostgreSQL. */
-export type RecordLookup = Pick<InMemoryRecordLookup, keyof InMemoryRecordLookup>;
+/** The maximum time that a query waits for the node to reach the requested consistency. */
+export const consistencyWaitMs = 5_000;
+
 /** Measures how fresh this node's state is, and waits until it is fresh enough for a read. */
 export type ReadBarrier = Pick<LocalReadBarrier, keyof LocalReadBarrier>;
 /** The operations on the PostgreSQL tables that queries use. */

@@ -3,11 +3,12 @@ import { MetadError, type QueryReply, type QueryRequest } from '@metad/contract'
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { hashQueryForPageCursor } from '@metad/kinds/queries';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
-import { encodeJson } from '../transport/pre-encoded-json-reply.js';
+import { encodeJson } from '@metad/contract/requests';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
-import type { ReadBarrier, ProjectionTables, RecordLookup } from './query-ports.js';
+import type { ReadBarrier, ProjectionTables } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
 import { spreadMap } from './testing/spread-map.js';
+import type { RecordLookup } from '@metad/reads';
 
 const checkpoints = new Map([1, 2].map((partition) => [asPartitionId(partition), asLogIndex(9)]));
 /** Partition 1 has lost its quorum. */

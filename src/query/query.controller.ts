@@ -2,9 +2,10 @@ import { Controller } from '@nestjs/common';
 import { QueryBus } from '@nestjs/cqrs';
 import { Ctx, MessagePattern } from '@nestjs/microservices';
 import { asPartitionId } from '@metad/foundation';
+import type { QueryAnswer } from '@metad/reads';
 import type { IncomingRequest } from '../transport/incoming-request.js';
 import { MESSAGE_PATTERNS } from '../transport/patterns.js';
-import { RunQuery, type QueryAnswer, RevealQuery } from './queries.js';
+import { RunQuery, RevealQuery } from './queries.js';
 
 /** Receives queries over NATS. */
 @Controller()

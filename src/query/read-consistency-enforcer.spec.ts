@@ -36,7 +36,7 @@ function freshness(given: { leader?: boolean; absorbed?: number; behindMs?: numb
     { lagMs: () => 0 } as never,
     {} as never,
   );
-  const fresh = new ReadConsistencyEnforcer(barrier, 100, noRemoteReplicas, noBufferedChanges);
+  const fresh = new ReadConsistencyEnforcer(barrier, noRemoteReplicas, noBufferedChanges, 100);
   const tables = { lagMs: () => behindMs } as Partial<ProjectionTables> as ProjectionTables;
   return {
     fresh,
@@ -107,13 +107,13 @@ describe('a list query on a partition that another node holds', () => {
     const head = { index: asLogIndex(10), lagMs: 7, tablesLagMs: () => 300 };
     const fresh = new ReadConsistencyEnforcer(
       barrier as never,
-      100,
       {
         isRemote: () => true,
         estimate: async () => new Map([[one, head]]),
         bound: async () => ({ index: head.index, lagMs: boundMs }),
       },
       noBufferedChanges,
+      100,
     );
     const tables = {
       lagMs: () => 0,

@@ -15,10 +15,11 @@ import type { ListScope } from '@metad/state-machine';
 import { noLocalReplicaError } from '../consensus/replicas/replica-requests.js';
 import type { PartSelector } from '../consensus/transactions/transaction-barrier.js';
 import type { ChangeTest, UnwrittenChanges } from './local/unwritten-changes.js';
-import type {
-  ProjectionCheckpointsByPartition,
-  ReadBarrier,
-  ProjectionTables,
+import {
+  consistencyWaitMs,
+  type ProjectionCheckpointsByPartition,
+  type ReadBarrier,
+  type ProjectionTables,
 } from './query-ports.js';
 import type { RemoteReplicaReader, RemoteTablesHead } from './remote-replica-reader.js';
 
@@ -63,9 +64,9 @@ export interface SqlReadConsistencyRequirements {
 export class ReadConsistencyEnforcer {
   constructor(
     private readonly barrier: ReadBarrier,
-    private readonly waitMs: number,
     private readonly remote: RemoteReader,
     private readonly unwritten: Pick<UnwrittenChanges, 'lowestEquivalentIndex'>,
+    private readonly waitMs = consistencyWaitMs,
   ) {}
 
   /**

@@ -9,6 +9,7 @@ import {
   noReplicaAnswersError,
   type TablesReport,
 } from '../consensus/replicas/replica-requests.js';
+import { consistencyWaitMs } from './query-ports.js';
 
 /** Time limit for a replica's reply, in addition to the time for which the query may wait there. */
 const replyMs = 1_000;
@@ -41,21 +42,17 @@ export class RemoteReplicaReader {
     return !this.locator.isLocal(partition);
   }
 
-  /**
-   * Runs a look-up on another replica, which enforces the requested consistency. `waitMs` is the
-   * time for which a query may wait for a log position.
-   */
+  /** Runs a look-up on another replica, which enforces the requested consistency. */
   async lookUp(
     partition: PartitionId,
     namespace: string,
     name: string,
     request: QueryRequest,
-    waitMs: number,
   ): Promise<QueryReply> {
     const { consistency, position } = request;
     const leaderMs = consistency === 'any' ? 0 : leaderSearchTimeoutMs;
     const mayWaitLong = consistency === 'bounded' || position !== undefined;
-    const timeoutMs = (mayWaitLong ? waitMs : leaderMs) + replyMs;
+    const timeoutMs = (mayWaitLong ? consistencyWaitMs : leaderMs) + replyMs;
     const body = { partition, namespace, name, request };
     // Reading the leader starts a background refresh of it. Look-ups try the known leader first.
     this.consensus.leaderOf(partition);

@@ -12,9 +12,10 @@ import { NodeLoad } from '../limits/node-load.js';
 import { ListForwarder } from './list-forwarder.js';
 import { RunQuery } from './queries.js';
 import { RunQueryHandler } from './run-query.handler.js';
-import type { ReadBarrier, RecordLookup } from './query-ports.js';
+import type { ReadBarrier } from './query-ports.js';
 import { createQueryService } from './testing/create-query-service.js';
 import { spreadMap } from './testing/spread-map.js';
+import type { RecordLookup } from '@metad/reads';
 
 const [one, two, three] = [asPartitionId(1), asPartitionId(2), asPartitionId(3)];
 

@@ -12,8 +12,8 @@ import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { ListForwarder } from './list-forwarder.js';
-import { ReadEventsQuery, RunQuery, type QueryAnswer } from './queries.js';
-import { QueryService } from './query-service.js';
+import { ReadEventsQuery, RunQuery } from './queries.js';
+import { QueryService, type QueryAnswer } from '@metad/reads';
 
 /** The metric label for all unknown queries, so that callers cannot create arbitrary labels. */
 const UNKNOWN = 'unknown';

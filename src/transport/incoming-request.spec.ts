@@ -1,8 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ForbiddenException, UnauthorizedException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
-import { requestTooLargeError } from '@metad/contract/requests';
-import { encodeJson, PreEncodedJsonReply } from './pre-encoded-json-reply.js';
+import { requestTooLargeError, encodeJson, PreEncodedJsonReply } from '@metad/contract/requests';
 import { TestRequest } from './testing/test-request.js';
 
 describe("a packet from Nest's ClientProxy", () => {

@@ -2,13 +2,9 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { ManualClock, MemoryBroker, MemoryMetad } from '@metad/client/testing';
 import { createNatsSubjectBuilders, MetadError } from '@metad/contract';
-import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { InboxDelivery } from './inbox-delivery.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode } from './testing/watched-node.js';
-import { WatchService } from './watch.service.js';
 
 const maxStaleMs = 900;
 const cleanups: (() => unknown)[] = [];
@@ -40,25 +36,11 @@ async function start() {
     if (faults.isCutOff) throw new MetadError('NO_LEADER', 'no leader answers');
     return new Map(partitions.map((id) => [id, id === 2 ? acknowledgedAt.length : 0]));
   };
-  const node = Object.assign(broker.connect(), { isDraining: () => false });
-  const subscribeAsNode = node.subscribe.bind(node);
-  node.subscribe = (subject, { callback } = {}) =>
-    subscribeAsNode(subject, {
-      callback: (error, message) =>
-        callback?.(error, { ...message, string: () => Buffer.from(message.data).toString() }),
-    });
+  const node = broker.connect();
   const startService = (replica, wait) => {
-    const { sessions, kinds } = new WatchTestNode(replica);
-    const started = new WatchService(
-      sessions,
-      new InboxDelivery(node as never, subjects, sessions),
-      replica,
-      createStubKindsRefresher(kinds),
-      clock,
-      { node: 'n1', nats: { inboxPrefix: null } } as never,
-      new LifecycleHooks(),
-      { expose: () => undefined },
-      { wait },
+    const started = new WatchTestNode(replica).createService(
+      { clock, snapshotBarrier: { wait } },
+      node,
     );
     started.start();
     cleanups.push(() => started.stop());

@@ -6,13 +6,9 @@ import {
   formatMultiPartitionPosition,
   MetadError,
 } from '@metad/contract';
-import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { InboxDelivery } from './inbox-delivery.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode } from './testing/watched-node.js';
-import { WatchService } from './watch.service.js';
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -64,17 +60,7 @@ async function start(log, maxPayload = 1024 * 1024) {
       if (!faults.hasLeader) throw new MetadError('NO_LEADER', 'no leader answers');
       return new Map(partitions.map((id) => [id, replica.head(id)]));
     };
-    service = new WatchService(
-      node.sessions,
-      new InboxDelivery(connection as never, subjects, node.sessions),
-      replica,
-      createStubKindsRefresher(node.kinds),
-      clock,
-      { node: 'n1', nats: { inboxPrefix: null } } as never,
-      new LifecycleHooks(),
-      { expose: () => undefined },
-      { wait },
-    );
+    service = node.createService({ clock, snapshotBarrier: { wait } }, connection);
     service.start();
   };
   const request = async (body) => {

@@ -1,13 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock, MemoryBroker } from '@metad/client/testing';
-import { createNatsSubjectBuilders } from '@metad/contract';
-import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import { applyTestKind, createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind } from '../consensus/kinds/testing/applied.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { InboxDelivery } from './inbox-delivery.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { TestWatchConsumer, WatchTestNode } from './testing/watched-node.js';
-import { WatchService } from './watch.service.js';
 
 const RESET = { event: 'reset', reason: 'DEFAULTS_CHANGED', available: null };
 const tier = (value: string) => ({ tier: { type: 'text', default: value } });
@@ -22,7 +18,8 @@ const disks = (fields: object) => ({
 function startNode(initial: object = {}) {
   const clock = new ManualClock();
   const log = new FakeWatchLog(2);
-  const { sessions, kinds } = new WatchTestNode(log);
+  const node = new WatchTestNode(log);
+  const { kinds } = node;
   const apply = (fields: object, kind = 'cell') =>
     applyTestKind(kinds, {
       kind,
@@ -31,18 +28,8 @@ function startNode(initial: object = {}) {
       fields: { host: { type: 'text' }, ...fields },
     });
   apply(initial);
-  const connection = Object.assign(new MemoryBroker().connect(), { isDraining: () => false });
-  const service = new WatchService(
-    sessions,
-    new InboxDelivery(connection as never, createNatsSubjectBuilders('metad.v1'), sessions),
-    log,
-    createStubKindsRefresher(kinds),
-    clock,
-    { node: 'n1', nats: { inboxPrefix: null } } as never,
-    new LifecycleHooks(),
-    { expose: () => undefined },
-    { wait: () => Promise.resolve(new Map()) },
-  );
+  const connection = new MemoryBroker().connect();
+  const service = node.createService({ clock }, connection);
   let opened = 0;
   async function watch(fields: object = { watchDefaults: true }) {
     const inbox = `_INBOX.prod.${(opened += 1)}`;

@@ -1,8 +1,12 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { WATCH_WINDOW } from '@metad/contract';
-import { ConnectionWindows, connectionTokenOf } from './connection-windows.js';
-import { connectionBytesMax, ConnectionWindow } from './session/connection-window.js';
-import type { Watcher } from './session/watcher.js';
+import {
+  ConnectionWindows,
+  connectionTokenOf,
+  connectionBytesMax,
+  ConnectionWindow,
+  type Watcher,
+} from '@metad/reads';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode } from './testing/watched-node.js';
 

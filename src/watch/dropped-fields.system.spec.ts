@@ -3,13 +3,11 @@ import { ManualClock } from '@metad/client/testing';
 import { isWatchFilterName } from '@metad/kinds/queries';
 import { AdminRouter } from '../admin/admin-router.js';
 import { findWatchFilterWarnings } from '../admin/watch-filter-warnings.js';
-import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import { applyTestKind, createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
+import { applyTestKind } from '../consensus/kinds/testing/applied.js';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { TestWatchConsumer, WatchTestNode } from './testing/watched-node.js';
-import { WatchService } from './watch.service.js';
 
 const RESET = { event: 'reset', reason: 'FILTER_INVALID', available: null };
 const text = { type: 'text' };
@@ -36,17 +34,7 @@ function startNode(fields: object) {
   const apply = (changed: object, more = {}) => applyTestKind(node.kinds, siteKind(changed, more));
   apply(fields);
   const barrier = { wait: async () => new Map() };
-  const service = new WatchService(
-    node.sessions,
-    null as never,
-    log,
-    createStubKindsRefresher(node.kinds),
-    new ManualClock(),
-    { node: 'n1', nats: { inboxPrefix: null } } as never,
-    new LifecycleHooks(),
-    { expose: () => undefined },
-    barrier,
-  );
+  const service = node.createService({ clock: new ManualClock(), snapshotBarrier: barrier });
   const router = new AdminRouter();
   router.register(new KindChangeOperations(node.sessions));
   const peers = {

@@ -3,7 +3,7 @@ import type { KindDeclaration } from '@metad/kinds';
 import { z } from 'zod';
 import { PeerOperation } from '../admin/admin-operation.js';
 import { groupAffectedWatches, type AffectedWatchesReply } from '../admin/watch-filter-warnings.js';
-import { WatchSessions } from './session/watch-sessions.js';
+import { WatchSessions } from '@metad/reads';
 
 const watchesBody = z.strictObject({
   declaration: z.looseObject({

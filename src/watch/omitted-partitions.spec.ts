@@ -4,11 +4,9 @@ import { parseWatchFilter, parseWatchFilterOptions } from '@metad/kinds/queries'
 import { parseWatchReader } from '@metad/state-machine';
 import { KnownKinds } from '../consensus/state/known-kinds.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { PartitionProber } from './partition-prober.js';
-import { SnapshotBarrier } from './snapshot-barrier.js';
+import { PartitionProber, SnapshotBarrier, parseWatchStart } from '@metad/reads';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { TestWatchConsumer, WatchTestNode } from './testing/watched-node.js';
-import { parseWatchStart } from './watch-request.js';
 
 const kinds = new KnownKinds();
 const filterWithout = (without, filter = {}) =>

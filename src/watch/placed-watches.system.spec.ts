@@ -1,14 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
-import { asPartitionId, seededRandom } from '@metad/foundation';
+import { asPartitionId, seededRandom, delay } from '@metad/foundation';
 import { assigned, placed } from '../../test/fixtures/projection/applied-log.js';
 import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { ReadEventsQuery } from '../query/queries.js';
-import { SnapshotBarrier } from './snapshot-barrier.js';
+import { SnapshotBarrier, WatchConfirmer } from '@metad/reads';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
-import { WatchConfirmer } from './watch-confirmer.js';
 
 const [one, two] = [asPartitionId(1), asPartitionId(2)];
 
@@ -163,6 +162,8 @@ describe('a confirmation on a node without replicas', () => {
       new SnapshotBarrier(null, leaders, source),
       node.log,
       cluster.clock,
+      null,
+      () => delay(cluster.clock, 20),
     );
     const confirm = () =>
       cluster.finish(

@@ -7,13 +7,11 @@ import {
 } from '../../test/fixtures/projection/applied-log.js';
 import { ReplayedLog } from '../../test/fixtures/projection/replayed-log.js';
 import type { Logger } from '../common/logger.js';
-import type { LogReader } from '../events/event-source.js';
+import { WatchHub, WatchMessageEncoder, type LogReader } from '@metad/reads';
 import { LocalEntrySource } from '../events/local-entry-source.js';
 import { replayMetrics } from '../events/replay-metrics.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
-import { WatchHub } from './channel/watch-hub.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
-import { WatchMessageEncoder } from './watch-message-encoder.js';
 
 const one = asPartitionId(1);
 const writer: LogReader = { readerType: 'tables' };

@@ -1,15 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock, MemoryBroker } from '@metad/client/testing';
-import { createNatsSubjectBuilders } from '@metad/contract';
 import { asPartitionId } from '@metad/foundation';
-import { LifecycleHooks } from '../common/lifecycle-hooks.js';
-import type { Configuration } from '@metad/settings/configuration.js';
 import { TestRequest } from '../transport/testing/test-request.js';
-import { createStubKindsRefresher } from '../consensus/kinds/testing/applied.js';
-import { InboxDelivery } from './inbox-delivery.js';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode } from './testing/watched-node.js';
-import { WatchService } from './watch.service.js';
 
 /** The filters of two tenants whose resources are in partitions 1 and 2. */
 const inFirst = { kind: 'resource', tenantId: 'acme' };
@@ -20,24 +14,11 @@ function startNode() {
   const log = new FakeWatchLog(2);
   log.partitionsOf = (keys) =>
     keys && keys.map((key) => asPartitionId(key.includes('zeta') ? 2 : 1));
-  const { sessions, kinds } = new WatchTestNode(log);
-  const connection = Object.assign(new MemoryBroker().connect(), { isDraining: () => false });
-  const delivery = new InboxDelivery(
-    connection as never,
-    createNatsSubjectBuilders('metad.v1'),
-    sessions,
-  );
-  const service = new WatchService(
-    sessions,
-    delivery,
-    log,
-    createStubKindsRefresher(kinds),
-    clock,
-    { node: 'n1', nats: { inboxPrefix: null } } as Configuration,
-    new LifecycleHooks(),
-    { expose: () => undefined },
-    { wait: () => Promise.resolve(new Map()) },
-  );
+  const node = new WatchTestNode(log);
+  const { sessions } = node;
+  const connection = new MemoryBroker().connect();
+  const delivery = node.createDelivery(connection);
+  const service = node.createService({ clock, inboxDelivery: delivery });
   const request = (body: object) =>
     service.openOrClose(new TestRequest(['prod'], Buffer.from(JSON.stringify(body))));
 

@@ -1,20 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
-import { LifecycleHooks } from '../../src/common/lifecycle-hooks.js';
-import type { Configuration } from '@metad/settings/configuration.js';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { InboxDelivery } from '../../src/watch/inbox-delivery.js';
+import { WatchService } from '@metad/reads';
 import { FakeWatchLog } from '../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../src/watch/testing/watched-node.js';
-import { WatchService } from '../../src/watch/watch.service.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';
-import { createStubKindsRefresher } from '../../src/consensus/kinds/testing/applied.js';
 
 /** The watch service of one node, connected to a broker and reading a log that the test writes. */
 class WatchingNode {
@@ -30,16 +25,7 @@ class WatchingNode {
   static async start(url: string, name: string, log: FakeWatchLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
     const stage = new WatchTestNode(log);
-    const inboxDelivery = new InboxDelivery(connection, subjects, stage.sessions);
-    const configuration = { node: name, nats: { inboxPrefix: null } } as Configuration;
-    const kinds = createStubKindsRefresher(stage.kinds);
-    const parts = [stage.sessions, inboxDelivery, log, kinds, systemClock, configuration] as const;
-    const service = new WatchService(
-      ...parts,
-      new LifecycleHooks(),
-      { expose: () => undefined },
-      { wait: () => Promise.resolve(new Map()) },
-    );
+    const service = stage.createService({ node: name }, connection);
     service.start();
     connection.subscribe(subjects.watches, {
       queue: 'metad',

@@ -1,7 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import { EntryBacklog } from '../../libs/projection/src/rebuild/entry-backlog.js';
-import { PositionCompacted } from '../../src/events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import { appendWorkload } from '../fixtures/projection/applied-log.js';
 import { PlacedLog } from '../fixtures/projection/placed-log.js';
 

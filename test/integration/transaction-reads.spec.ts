@@ -9,10 +9,9 @@ import {
   TransactionBarrier,
   transactionReadWaitMs,
 } from '../../src/consensus/transactions/transaction-barrier.js';
-import { InMemoryRecordLookup } from '../../src/query/local/in-memory-record-lookup.js';
+import { InMemoryRecordLookup, SnapshotBarrier } from '@metad/reads';
 import { LocalReadBarrier } from '../../src/query/local/local-read-barrier.js';
 import { createQueryService } from '../../src/query/testing/create-query-service.js';
-import { SnapshotBarrier } from '../../src/watch/snapshot-barrier.js';
 import { AT_HOME, PartitionWithParts } from '../fixtures/open-parts.js';
 import { spreadMap } from '../../src/query/testing/spread-map.js';
 
@@ -68,7 +67,7 @@ function createNode(isLocal = true) {
   };
   const service = createQueryService(
     new KnownKinds(),
-    new InMemoryRecordLookup(machines, directory),
+    new InMemoryRecordLookup((partition) => machines.user(partition), directory),
     new LocalReadBarrier(consensus, directory, clock, { lagMs: () => 0 }, barrier),
     tables,
   );

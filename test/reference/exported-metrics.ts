@@ -33,7 +33,7 @@ import { projectionMetrics, stateMachineMetrics } from '../../src/node/state-met
 import { listIndexMetrics } from '../../src/query/local/list-index-metrics.js';
 import { readModelMetrics } from '../../src/watch/readers/read-model-metrics.provider.js';
 import { readerMetrics } from '../../src/watch/readers/reader-metrics.provider.js';
-import { watchMetrics } from '../../src/watch/session/watch-metrics.js';
+import { watchMetrics } from '../../src/watch/watch-metrics.js';
 
 export interface ExportedMetric {
   readonly name: string;

@@ -30,7 +30,7 @@ import {
   TRANSACTION_LIMITS,
 } from '@metad/state-machine';
 import { logBufferBytesMax } from '../../src/common/log-output.js';
-import { connectionBytesMax } from '../../src/watch/session/connection-window.js';
+import { connectionBytesMax } from '@metad/reads';
 import { parseEnvironmentVariables } from '@metad/settings/configuration.js';
 import { FILE_WARNINGS_MAX } from '@metad/settings/files/file-warning.js';
 import { FILE_BYTES_MAX } from '@metad/settings/files/text-file.js';

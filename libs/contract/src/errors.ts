@@ -98,3 +98,13 @@ export class MetadError extends Error {
     return { error: { code, status, message, definite, retryable, details } };
   }
 }
+
+/**
+ * Builds the PARTITION_MOVED error for a client that used an outdated partition map and reached the
+ * wrong leader.
+ */
+export function partitionMovedError(owner: number, generation: number): MetadError {
+  const message = `the key belongs to partition ${owner}; refresh the partition map`;
+  const details = { partition: owner, generation, retryAfterMs: 0 };
+  return new MetadError('PARTITION_MOVED', message, details);
+}

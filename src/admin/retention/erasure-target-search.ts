@@ -4,7 +4,7 @@ import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
 import { isInErasureScope } from '@metad/state-machine';
 import { CLOCK } from '../../common/tokens.js';
 import { ClusterEntrySource } from '../../events/cluster-entry-source.js';
-import { PositionCompacted, type LogReader } from '../../events/event-source.js';
+import { PositionCompacted, type LogReader } from '@metad/reads';
 import { ProjectionService } from '../../projection/projection.service.js';
 
 /** Time limit for reading the logs of all partitions. */

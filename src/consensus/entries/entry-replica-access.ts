@@ -2,7 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { MetadError } from '@metad/contract';
 import { asNodeName, type PartitionId } from '@metad/foundation';
 import { placementOf } from '@metad/state-machine';
-import type { RecordScope } from '../../events/replay-ports.js';
+import type { RecordScope } from '@metad/reads';
 import type { Freshness, ReplicaAccess } from '../../events/replica-ports.js';
 import { KindsRefresher } from '../kinds/kinds-refresher.js';
 import { RaftNodeResources } from '../raft/raft-node-resources.js';

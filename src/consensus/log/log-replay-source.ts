@@ -4,11 +4,11 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import type { KindRegistry } from '@metad/kinds/rules';
 import { SnapshotCorruption } from '@metad/raft';
 import { PartitionStateMachine } from '@metad/state-machine';
+import type { RetentionHorizon } from '@metad/reads';
 import type {
   CommittedLog,
   LogReplayStateMachine,
   LogReplayDependencies,
-  RetentionHorizon,
   StoredSnapshotFinder,
 } from '../../events/replay-ports.js';
 import { NO_HORIZON } from '../../events/replay-ports.js';

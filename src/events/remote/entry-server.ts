@@ -1,11 +1,18 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { selectChanges, withoutChanges, type ChangeSelection } from '../change-selection.js';
-import { PositionCompacted, type LogReader, type PartitionImage } from '../event-source.js';
+import {
+  selectChanges,
+  withoutChanges,
+  PositionCompacted,
+  partitionUnavailableError,
+  type ChangeSelection,
+  type LogReader,
+  type PartitionImage,
+} from '@metad/reads';
 import type { LocalEntrySource } from '../local-entry-source.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { PeerReaders } from './peer-readers.js';
-import { partitionUnavailableError, pollWaitMs } from './protocol.js';
+import { pollWaitMs } from './protocol.js';
 import type {
   CompactedAnswer,
   EntryBatch,

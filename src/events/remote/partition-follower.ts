@@ -1,7 +1,11 @@
 import { MetadError } from '@metad/contract';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { coversSelection, mergeSelectors, type ChangeSelection } from '../change-selection.js';
-import type { LogReader } from '../event-source.js';
+import {
+  coversSelection,
+  mergeSelectors,
+  type ChangeSelection,
+  type LogReader,
+} from '@metad/reads';
 import type { ReplicaAccess } from '../replica-ports.js';
 import type { EntryBatch, RequestOf } from './protocol.js';
 import type { RemoteEntrySource } from './remote-entry-source.js';

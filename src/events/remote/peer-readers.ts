@@ -1,5 +1,5 @@
 import type { Clock } from '@metad/foundation';
-import type { LogReader } from '../event-source.js';
+import type { LogReader } from '@metad/reads';
 import { idleMsMax } from './protocol.js';
 
 /** Maximum number of readers on other nodes whose position and replay a node remembers. */

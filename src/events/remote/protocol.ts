@@ -7,16 +7,13 @@
  * `entries.next` or gives up with `entries.close`. A page is sent after `pageWaitMs` at the latest,
  * even if it is empty, so that the caller can tell a long replay from a failed node.
  */
-import { MetadError } from '@metad/contract';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, asPartitionId } from '@metad/foundation';
 import type { LogIndex, LogTime, PartitionId, Term } from '@metad/foundation';
 import { watchedKindsMax } from '@metad/kinds/queries';
 import { z } from 'zod';
 import { PARTITIONS_MAX } from '@metad/settings/configuration.js';
-import { selectorsMax } from '../change-selection.js';
-import { LOG_READER_TYPES } from '../event-source.js';
-import type { RetentionHorizon } from '../replay-ports.js';
+import { selectorsMax, LOG_READER_TYPES, type RetentionHorizon } from '@metad/reads';
 import type { Freshness } from '../replica-ports.js';
 
 /** How long a replica keeps a poll open while no selected change is applied. */
@@ -136,9 +133,3 @@ export interface CompactedAnswer {
     readonly horizon?: RetentionHorizon | undefined;
   };
 }
-
-export const partitionUnavailableError = (partition: PartitionId, reason: string): MetadError =>
-  new MetadError('NO_LEADER', `cannot read partition ${partition}: ${reason}; retry`, {
-    partition,
-    retryAfterMs: 250,
-  });

@@ -1,6 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import type { Clock, LogIndex, PartitionId } from '@metad/foundation';
-import { coversSelection, type ChangeSelection } from '../change-selection.js';
+import { coversSelection, type ChangeSelection } from '@metad/reads';
 
 /** Maximum size of the cached entries, measured as the length of their JSON text. */
 export const cachedEntryBytesMax = 8 * 1024 * 1024;

@@ -8,12 +8,18 @@ import {
   type LogIndex,
   type PartitionId,
 } from '@metad/foundation';
-import type { ChangeSelection } from '../change-selection.js';
-import { isExemptFromHorizon, type LogReader, type PartitionImage } from '../event-source.js';
-import { NO_HORIZON, type RetentionHorizon } from '../replay-ports.js';
+import {
+  isExemptFromHorizon,
+  partitionUnavailableError,
+  type ChangeSelection,
+  type LogReader,
+  type PartitionImage,
+  type RetentionHorizon,
+} from '@metad/reads';
+import { NO_HORIZON } from '../replay-ports.js';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { RemoteBatchCache } from './remote-batch-cache.js';
-import { partitionUnavailableError, reportSilenceMsMax } from './protocol.js';
+import { reportSilenceMsMax } from './protocol.js';
 import type { EntryBatch, EntryRequest, ImageHeader, ImageRequest } from './protocol.js';
 import { ReplicaChooser } from './replica-chooser.js';
 import { fetchLines, parseLine } from './stream-client.js';

@@ -1,8 +1,7 @@
 import { MetadError } from '@metad/contract';
 import { delay, type Clock, type PartitionId } from '@metad/foundation';
-import { PositionCompacted } from '../event-source.js';
+import { PositionCompacted, partitionUnavailableError } from '@metad/reads';
 import type { ReplicaAccess } from '../replica-ports.js';
-import { partitionUnavailableError } from './protocol.js';
 
 /** For this long after a replica has failed a request, the other replicas are asked first. */
 const avoidMs = 10_000;

@@ -1,5 +1,5 @@
 import { parseJson, type TransferWindow } from '@metad/foundation';
-import { PositionCompacted } from '../event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import type { ReplicaAccess } from '../replica-ports.js';
 import { pageTimeoutMs } from './protocol.js';
 import type { CompactedAnswer, EntryRequest, FirstStreamPage, StreamPage } from './protocol.js';

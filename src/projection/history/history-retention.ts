@@ -10,7 +10,7 @@ import {
   type Row,
   HistoryVacuum,
 } from '@metad/projection';
-import { PositionCompacted } from '../../events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import type { ProjectionJobDependencies } from '../jobs/jobs-ports.js';
 import type { ProjectionJobRunner } from '../jobs/projection-job-runner.js';
 import { trimRetainedHistory } from '../jobs/retained-history.js';

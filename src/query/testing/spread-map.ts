@@ -1,5 +1,5 @@
 import type { PartitionId } from '@metad/foundation';
-import type { RecordLookup } from '../query-ports.js';
+import type { RecordLookup } from '@metad/reads';
 
 /** Returns a `RecordLookup.map` without gathered namespaces, which routes keys as a test says. */
 export const spreadMap =

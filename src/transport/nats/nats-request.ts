@@ -5,14 +5,18 @@ import {
   splitJsonArray,
   MetadError,
 } from '@metad/contract';
-import { isKeysRequest, resolveRequestNamespace } from '@metad/contract/requests';
+import {
+  isKeysRequest,
+  resolveRequestNamespace,
+  encodeJson,
+  PreEncodedJsonReply,
+} from '@metad/contract/requests';
 import type { Msg } from '@nats-io/transport-node';
 import {
   IncomingRequest,
   type RequestRouteAndCaller,
   type NodeRequestHandlingSettings,
 } from '../incoming-request.js';
-import { encodeJson, PreEncodedJsonReply } from '../pre-encoded-json-reply.js';
 import { encodeBatchReply, shortenCommandReply, shortenError } from '../list-reply.js';
 import { fitsInto } from './broker-limits.js';
 import type { EndpointStatistics } from './endpoint-statistics.js';

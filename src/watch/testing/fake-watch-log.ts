@@ -12,10 +12,12 @@ import {
   type AllPartitionsEntrySource,
   type AppliedLogEntrySource,
   type LogReader,
-} from '../../events/event-source.js';
+  type RecordScope,
+  type WatchPartitionStatusSource,
+  type WatchRecordSource,
+} from '@metad/reads';
 import { Replayer } from '../../events/replayer.js';
-import type { LogReplayDependencies, RecordScope } from '../../events/replay-ports.js';
-import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
+import type { LogReplayDependencies } from '../../events/replay-ports.js';
 
 const PLAIN = { kind: 'command', data: new Uint8Array(), change: null } as const;
 

@@ -6,23 +6,30 @@ import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
 import { systemClock } from '@metad/client/wire/system-clock.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
-import type { AllPartitionsEntrySource } from '../../events/event-source.js';
-import { ErasureTracker } from '../erasure-tracker.js';
-import { ReadEventsHandler } from '../read-events.handler.js';
-import { EventFeed } from '../channel/event-feed.js';
-import { WatchHub } from '../channel/watch-hub.js';
 import {
+  ErasureTracker,
+  WatchHub,
   defaultWatchSessionLimits,
   WatchSessions,
+  WatchMessageEncoder,
+  parseWatchStart,
+  InboxDelivery,
+  WatchService,
+  type AllPartitionsEntrySource,
   type WatchSessionLimits,
-} from '../session/watch-sessions.js';
-import { WatchConcurrencyLimits } from '../session/watch-concurrency-limits.js';
-import type { Watcher } from '../session/watcher.js';
+  type Watcher,
+  type WatchSink,
+  type InboxConnection,
+  type WatchServicePorts,
+} from '@metad/reads';
+import { ReadEventsHandler } from '../read-events.handler.js';
+import { EventFeed } from '../event-feed.js';
+import { WatchConcurrencyLimits } from '../watch-concurrency-limits.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
-import { WatchMessageEncoder } from '../watch-message-encoder.js';
-import type { WatchSink } from '../watch-ports.js';
-import { parseWatchStart } from '../watch-request.js';
 import type { FakeWatchLog } from './fake-watch-log.js';
+import { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
+import { createStubKindsRefresher } from '../../consensus/kinds/testing/applied.js';
+import { inboxOptionsOf } from '../node-watch-ports.js';
 
 interface Received {
   readonly event: string;
@@ -99,7 +106,7 @@ export class WatchTestNode {
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
     const erasures = new ErasureTracker({
       source,
-      incarnation: () => log.incarnation(),
+      records: log,
       readRemembered: async (partition) => log.rememberedErasures(partition),
     });
     this.catchup = new ReadEventsHandler(
@@ -111,7 +118,7 @@ export class WatchTestNode {
       concurrencyLimits,
     );
     this.hub = new WatchHub(source, log, messages, logger);
-    const clock = { monotonic: () => this.now };
+    const clock = { monotonic: () => this.now, after: systemClock.after.bind(systemClock) };
     this.sessions = new WatchSessions(
       this.hub,
       source,
@@ -129,6 +136,35 @@ export class WatchTestNode {
     );
     this.hub.start();
     feed.start();
+  }
+
+  /** Creates the node's watch service. Without a connection, it serves only the sinks that a test passes. */
+  createService(
+    ports: Partial<WatchServicePorts> = {},
+    connection?: InboxConnection,
+  ): WatchService {
+    const { sessions, log, kinds } = this;
+    return new WatchService({
+      node: 'n1',
+      sessions,
+      inboxDelivery: connection ? this.createDelivery(connection) : (null as never),
+      inboxes: new ReplySubjectPolicy(null),
+      partitions: log,
+      kinds: createStubKindsRefresher(kinds),
+      snapshotBarrier: { wait: () => Promise.resolve(new Map()) },
+      readers: null as never,
+      models: null as never,
+      clock: systemClock,
+      ...ports,
+    });
+  }
+
+  createDelivery(connection: InboxConnection): InboxDelivery {
+    const options = inboxOptionsOf(
+      connection as NatsConnection,
+      createNatsSubjectBuilders('metad.v1'),
+    );
+    return new InboxDelivery(connection, options, this.sessions);
   }
 
   watch(from: string, filter: object = {}, namespace = 'prod', answers = true): TestWatchConsumer {

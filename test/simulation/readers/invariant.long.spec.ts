@@ -5,7 +5,7 @@ import { RequiredPosition } from '../../../libs/client/src/watch/required-positi
 import { ReaderMonitor } from '../../../libs/state-machine/src/readers/reader-monitor.js';
 import { ReaderProgress } from '../../../libs/state-machine/src/readers/reader-progress.js';
 import { ReaderWaits } from '../../../libs/state-machine/src/readers/reader-waits.js';
-import { WatchConfirmer } from '../../../src/watch/watch-confirmer.js';
+import { WatchConfirmer } from '@metad/reads';
 import { ReaderCluster } from './reader-cluster.js';
 
 const LAYOUTS = { gathered: [1], spread: [1, 2, 3] };

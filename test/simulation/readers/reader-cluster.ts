@@ -15,13 +15,10 @@ import {
   RegisteredModels,
 } from '@metad/state-machine';
 import { ReaderTable } from '../../../libs/state-machine/src/readers/reader-table.js';
-import { LifecycleHooks } from '../../../src/common/lifecycle-hooks.js';
-import { createStubKindsRefresher } from '../../../src/consensus/kinds/testing/applied.js';
 import { TestRequest } from '../../../src/transport/testing/test-request.js';
-import { InboxDelivery } from '../../../src/watch/inbox-delivery.js';
+import { WatchService } from '@metad/reads';
 import { FakeWatchLog } from '../../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../../src/watch/testing/watched-node.js';
-import { WatchService } from '../../../src/watch/watch.service.js';
 
 const subjects = createNatsSubjectBuilders('metad.v1');
 const noLeader = () => new MetadError('NO_LEADER', 'no leader answers');
@@ -51,29 +48,20 @@ class SimulatedNode {
     this.log = new FakeWatchLog(cluster.partitions.length);
     const watches = new WatchTestNode(this.log);
     Object.defineProperty(watches, 'now', { get: () => clock.monotonic() });
-    const { sessions, kinds } = watches;
-    this.connection = Object.assign(cluster.broker.connect(), { isDraining: () => false });
-    const subscribe = this.connection.subscribe.bind(this.connection);
-    this.connection.subscribe = (subject, { callback }) =>
-      subscribe(subject, {
-        callback: (error, message) =>
-          callback(error, { ...message, string: () => Buffer.from(message.data).toString() }),
-      });
+    const { sessions } = watches;
+    this.connection = cluster.broker.connect();
     const ports = this.ports(sessions);
     this.readers = new NamedReaders(ports);
     this.models = new RegisteredModels(ports, this.readers);
-    this.service = new WatchService(
-      sessions,
-      new InboxDelivery(this.connection, subjects, sessions),
-      this.log,
-      createStubKindsRefresher(kinds),
-      clock,
-      { node: name, nats: { inboxPrefix: null } } as never,
-      new LifecycleHooks(),
-      { expose: () => undefined },
-      { wait: () => this.barrier() },
-      this.readers,
-      this.models,
+    this.service = watches.createService(
+      {
+        node: name,
+        clock,
+        snapshotBarrier: { wait: () => this.barrier() },
+        readers: this.readers,
+        models: this.models,
+      },
+      this.connection,
     );
     this.sweeps = new PeriodicTask(clock, READER_SWEEP_MS, async () => {
       await Promise.all([this.readers.sweep(), this.models.sweep()]);

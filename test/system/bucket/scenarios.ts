@@ -10,7 +10,7 @@ import { BucketPass } from '../../../src/bucket/bucket-pass.js';
 import { BucketStatusKey } from '../../../src/bucket/bucket-status-key.js';
 import { BucketWriter } from '../../../src/bucket/bucket-writer.js';
 import { KvStream } from '../../../src/bucket/jetstream/kv-stream.js';
-import { WatchService } from '../../../src/watch/watch.service.js';
+import { WatchService } from '@metad/reads';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { patch } from '../../fixtures/patch.js';
 import type { WriterRig } from './writer-rig.js';

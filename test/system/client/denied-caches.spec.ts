@@ -4,15 +4,10 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { systemClock } from '@metad/client/wire/system-clock.js';
-import { createNatsSubjectBuilders } from '@metad/contract';
 import { connect } from '@nats-io/transport-node';
-import { LifecycleHooks } from '../../../src/common/lifecycle-hooks.js';
-import { createStubKindsRefresher } from '../../../src/consensus/kinds/testing/applied.js';
 import { TestRequest } from '../../../src/transport/testing/test-request.js';
-import { InboxDelivery } from '../../../src/watch/inbox-delivery.js';
 import { FakeWatchLog } from '../../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../../src/watch/testing/watched-node.js';
-import { WatchService } from '../../../src/watch/watch.service.js';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
@@ -111,17 +106,7 @@ describeWith(missingNatsServer(), 'a cache that the broker denies', () => {
     cleanups.push(() => broker.stop());
     const connection = await connect({ servers: broker.url, user: 'node', pass: 'node' });
     cleanups.push(() => connection.close());
-    const service = new WatchService(
-      stage.sessions,
-      new InboxDelivery(connection, createNatsSubjectBuilders('metad.v1'), stage.sessions),
-      log,
-      createStubKindsRefresher(stage.kinds),
-      systemClock,
-      { node: 'n1', nats: { inboxPrefix: null } } as never,
-      new LifecycleHooks(),
-      { expose: () => undefined },
-      { wait: () => Promise.resolve(new Map()) },
-    );
+    const service = stage.createService({}, connection);
     service.start();
     cleanups.push(() => service.stop());
     connection.subscribe(SUBJECT, {

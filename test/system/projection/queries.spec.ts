@@ -3,7 +3,7 @@ import { MetadError, parseLogPosition, type QueryReply, type QueryRequest } from
 import { asPartitionId } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS } from '@metad/kinds';
 import { buildBrowseRecordsQuery, type DelegatingListQuery } from '@metad/kinds/queries';
-import { buildPageStatement } from '../../../src/query/page/page-reader.js';
+import { buildPageStatement } from '../../../src/query/page-reader.js';
 import { assigned, placed } from '../../fixtures/projection/applied-log.js';
 import { expectPageOfOneState } from '../../fixtures/projection/page-of-one-state.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';

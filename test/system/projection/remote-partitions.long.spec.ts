@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { formatLogPosition, MetadError } from '@metad/contract';
 import { asLogIndex, asPartitionId, type LogIndex, type PartitionId } from '@metad/foundation';
 import type { PartitionRecordsAtLogIndex } from '@metad/projection';
-import { PositionCompacted } from '../../../src/events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import type { ProjectionEngineDependencies } from '../../../src/projection/projection-ports.js';
 import { eventually } from '../../fixtures/eventually.js';
 import {

@@ -3,7 +3,7 @@ import type { AppliedEntry } from '@metad/eventsourcing';
 import { asPartitionId } from '@metad/foundation';
 import { queryCatalogOf, type DelegatingListQuery } from '@metad/kinds/queries';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
-import { buildPageStatement } from '../../../src/query/page/page-reader.js';
+import { buildPageStatement } from '../../../src/query/page-reader.js';
 import { assigned, released } from '../../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { resourceKindDeclaration } from '@metad/kinds';
 import { queriesForKind, type ListQuery } from '@metad/kinds/queries';
 import { Client } from 'pg';
-import { buildPageStatement } from '../../../src/query/page/page-reader.js';
+import { buildPageStatement } from '../../../src/query/page-reader.js';
 import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { partitionWith, workload } from '@metad/state-machine/testing';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
-import { InMemoryRecordLookup } from '../../../src/query/local/in-memory-record-lookup.js';
+import { InMemoryRecordLookup } from '@metad/reads';
 import { readGoldenJson } from '../../compatibility/released-files.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { AppliedLog } from '../../fixtures/projection/applied-log.js';
@@ -50,7 +50,7 @@ beforeAll(async () => {
   const kinds = new KnownKinds();
   kinds.learn({ kinds: machine.kinds });
   const lookup = new InMemoryRecordLookup(
-    { has: () => true, user: (partition) => (partition === 1 ? machine : partitionWith().machine) },
+    (partition) => (partition === 1 ? machine : partitionWith().machine),
     { map: spreadMap(() => 1), cluster: () => node },
   );
   database = await openTestDatabase();

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { connectionBytesMax } from '../../../src/watch/session/connection-window.js';
+import { connectionBytesMax } from '@metad/reads';
 import { NatsServer } from '../../cluster/process/nats-server.js';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';

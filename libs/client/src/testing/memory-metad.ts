@@ -101,6 +101,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
   private readonly service: MemoryConnection = this.broker.connect();
   private readonly partitions: MemoryPartitions;
+  private readonly watches: MemoryWatchHandler;
   private readonly kinds: readonly K[];
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
@@ -122,7 +123,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     runCascades(this.partitions);
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
-    const watches = new MemoryWatchHandler(this.partitions, this.service);
+    this.watches = new MemoryWatchHandler(this.partitions, this.service);
     const answerCommand = (
       names: readonly string[],
       data: Uint8Array,
@@ -143,7 +144,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     );
     for (const subject of [subjects.watches, subjects.kindWatches]) {
       this.serve(subject, (names, data) =>
-        this.partitions.afterOpenParts(() => watches.take(names, data)),
+        this.partitions.afterOpenParts(() => this.watches.answer(names, data)),
       );
     }
   }
@@ -272,6 +273,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     for (const partition of partitions.partitions())
       partitions.lockQueues.closePartition(partition);
     this.service.close();
+    this.watches.close();
   }
 
   /**

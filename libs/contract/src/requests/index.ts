@@ -17,6 +17,7 @@ export {
   resolveRequestName,
   resolveRequestNamespace,
 } from './names.js';
+export { encodeJson, PreEncodedJsonReply } from './pre-encoded-json-reply.js';
 export { omitQueryZeroValues, parseQueryRequest, queryOptionsSchema } from './query-request.js';
 export type { ValidatedQueryRequest } from './query-request.js';
 export {

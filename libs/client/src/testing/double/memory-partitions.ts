@@ -6,11 +6,18 @@ import {
   LockQueues,
   PartitionStateMachine,
   TransactionDriver,
+  type IncarnationOrder,
   type LogEntryHeaderFields,
   type SystemState,
 } from '@metad/state-machine';
 import type { AppliedEntry } from '@metad/eventsourcing';
-import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foundation';
+import {
+  asLogIndex,
+  asLogTime,
+  asRaftTerm,
+  type LogIndex,
+  type PartitionId,
+} from '@metad/foundation';
 import type { KindDeclaration } from '@metad/kinds';
 import {
   createTemporaryKeyRing,
@@ -19,6 +26,7 @@ import {
   type AppliedKindSet,
 } from '@metad/kinds/rules';
 import { MetadError, PartitionMap, type Layout } from '@metad/contract';
+import type { ClusterDirectory, ClusterKinds } from '@metad/reads';
 import { MEMORY_INCARNATION_LENGTH } from '../../test-marks.js';
 import { MemoryClientClock } from './memory-client-clock.js';
 import { createMemoryKinds } from './memory-kinds.js';
@@ -49,11 +57,11 @@ const expiriesPerEntryMax = 256;
  * The replicated state of a cluster, in memory: one state machine per partition, all applied
  * entries, and the current time. A trim moves the horizons, but deletes no entry.
  */
-export class MemoryPartitions {
+export class MemoryPartitions implements ClusterKinds {
   incarnation = newIncarnation();
-  forks: Forks = [];
+  private forks: Forks = [];
   /** The start time of each restored incarnation, in the order of the restores. */
-  readonly restoreTimes = new Map<string, number>();
+  private readonly restoreTimes = new Map<string, number>();
   readonly level = FEATURE_LEVELS.length;
   /** The key for secret fields, which lasts as long as the records. */
   readonly keys = createTemporaryKeyRing();
@@ -75,6 +83,25 @@ export class MemoryPartitions {
     admit: () => null,
   });
   readonly map: PartitionMap;
+  readonly directory: ClusterDirectory = {
+    known: true,
+    cluster: () => {
+      const { incarnation, forks } = this;
+      return { incarnation, forks, former: forks.map((fork) => fork.incarnation) };
+    },
+    map: () => this.map,
+    onChange: (listener) => {
+      this.restoreListeners.push(listener);
+      listener();
+    },
+  };
+  readonly incarnationOrder: IncarnationOrder = {
+    startOf: (incarnation) => this.restoreTimes.get(incarnation) ?? 0,
+    isLater: (one, other) => {
+      const restored = [...this.restoreTimes.keys()];
+      return restored.includes(other) && restored.indexOf(one) > restored.indexOf(other);
+    },
+  };
   private readonly states = new Map<PartitionId, MemoryPartition>();
   private readonly listeners = new Set<(entry: AppliedEntry) => void>();
   private readonly kindsListeners: (() => void)[] = [];
@@ -95,6 +122,10 @@ export class MemoryPartitions {
     this.changeKinds(this.now);
   }
 
+  get presented(): ActiveKinds {
+    return this.now;
+  }
+
   changeKinds(state: AppliedKindSet): void {
     this.now = this.now.following(state);
     for (const partition of this.states.keys()) {
@@ -106,7 +137,8 @@ export class MemoryPartitions {
     for (const listener of this.kindsListeners) listener();
   }
 
-  onKindsChanged(listener: () => void): void {
+  /** Calls `listener` whenever the kinds change. */
+  onChange(listener: () => void): void {
     this.kindsListeners.push(listener);
   }
 
@@ -132,33 +164,34 @@ export class MemoryPartitions {
     this.availabilityListeners.push(listener);
   }
 
-  /** Returns those of `partitions` that have no majority. */
-  findUnavailable(partitions: Iterable<PartitionId>): PartitionId[] {
-    return [...partitions].filter((partition) => this.lostAt.has(partition));
-  }
-
   /** Throws NO_LEADER unless each of the partitions has a majority. */
   requireLeaders(partitions: Iterable<PartitionId>): void {
-    const unavailablePartitions = this.findUnavailable(partitions);
+    const unavailablePartitions = [...partitions].filter((one) => this.lostAt.has(one));
     const [partition] = unavailablePartitions;
     if (partition === undefined) return;
     const details = { partition, unavailablePartitions, leader: null, retryAfterMs: 100 };
     throw new MetadError('NO_LEADER', `partition ${partition} has no leader now; retry`, details);
   }
 
-  /** Returns the field `staleMs` of a watch of the partitions, which is absent if all have a majority. */
-  describeStaleness(partitions: Iterable<PartitionId>): { readonly staleMs?: number } {
-    const times = [...partitions].flatMap((partition) => this.lostAt.get(partition) ?? []);
-    return times.length === 0 ? {} : { staleMs: this.time - Math.min(...times) };
+  /** Returns the index that a linearizable read must include. Throws NO_LEADER. */
+  readIndex(partition: PartitionId): LogIndex {
+    this.requireLeaders([partition]);
+    return this.machine(partition).appliedIndex();
+  }
+
+  /** Returns the time since a partition lost its majority, or null if it has one. */
+  staleMs(partition: PartitionId): number | null {
+    const lostAt = this.lostAt.get(partition);
+    return lostAt === undefined ? null : this.time - lostAt;
   }
 
   machine(partition: PartitionId): PartitionStateMachine {
     return this.stateOf(partition).machine;
   }
 
-  /** Returns the entries that a partition applied after the given log index. */
-  after(partition: PartitionId, index = 0): readonly AppliedEntry[] {
-    return this.stateOf(partition).applied.slice(index);
+  /** Returns the entries that a partition applied after a log index, up to the index `through`. */
+  after(partition: PartitionId, index = 0, through = Infinity): readonly AppliedEntry[] {
+    return this.stateOf(partition).applied.slice(index, through);
   }
 
   /** Returns a separate state machine that has applied a partition's log up to its horizon. */
@@ -186,24 +219,18 @@ export class MemoryPartitions {
     this.forks = forks;
     this.restoreTimes.set(this.incarnation, this.time);
     this.now = kinds;
-    for (const listener of this.restoreListeners) listener();
     for (const [partition, log] of logs) {
       this.lockQueues.closePartition(partition);
       this.begin(partition, log);
     }
+    for (const listener of this.restoreListeners) listener();
     for (const partition of logs.keys())
       this.apply(partition, encodeJsonLogEntry('incarnation', this.stamp(), marker));
   }
 
-  /** Calls `listener` when a restore begins, before the new incarnation applies an entry. */
-  onRestore(listener: () => void): void {
-    this.restoreListeners.push(listener);
-  }
-
-  /** Calls `listener` for every entry applied from now on. Returns a function that removes it. */
-  onApplied(listener: (entry: AppliedEntry) => void): () => void {
+  /** Calls `listener` for every entry applied from now on. */
+  onApplied(listener: (entry: AppliedEntry) => void): void {
     this.listeners.add(listener);
-    return () => void this.listeners.delete(listener);
   }
 
   /** Calls `work` once the parts that are open now have been resolved, or at once if there are none. */

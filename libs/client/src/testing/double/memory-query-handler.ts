@@ -5,141 +5,108 @@ import {
   DEFAULT_API_LIMITS,
   MetadError,
   parseLogPosition,
-  unknownNameError,
   type QueryReply,
-  type RecordBody,
 } from '@metad/contract';
 import {
-  checkQueryNamespaceScope,
   resolveRequestName,
   resolveRequestNamespace,
   omitQueryZeroValues,
-  parseQueryRequest,
   readRequestBody,
   type ValidatedQueryRequest,
 } from '@metad/contract/requests';
-import { toCommandReply, toApiRecordBody } from '@metad/state-machine';
 import { memoizeByObject, type PartitionId } from '@metad/foundation';
 import { compareFieldValues, queryNames } from '@metad/kinds';
 import {
-  outcomeNotFoundError,
-  queryCatalogOf,
   decodeCursor,
   encodeCursor,
   hashQueryForPageCursor,
   requireKindWithHistory,
   resolveListOrder,
   type ListQuery,
-  type RecordByKeyQuery,
+  type SingleRowSqlQuery,
 } from '@metad/kinds/queries';
-import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
+import { requireKindWithSecrets } from '@metad/kinds/rules';
+import {
+  InMemoryRecordLookup,
+  PageBuilder,
+  partitionsOfList,
+  QueryService,
+  revealAnswer,
+  type MemoryFreshness,
+  type QueryAnswer,
+  type RemoteLookups,
+  type ReplicaProgress,
+  type TableQueries,
+} from '@metad/reads';
 import type { MemoryPartitions } from './memory-partitions.js';
 import { createListQueries, type SortableListItem } from './rows.js';
 
-/** Answers queries from the in-memory records, which are always up to date. */
-export class MemoryQueryHandler {
-  private readonly listsOf = memoizeByObject((_kinds: object) =>
-    createListQueries(this.partitions),
-  );
+const NO_REMOTE_REPLICAS: RemoteLookups = {
+  isRemote: () => false,
+  lookUp: () => Promise.reject(new Error('every partition is local')),
+};
 
-  constructor(private readonly partitions: MemoryPartitions) {}
+/** Runs a node's queries for `MemoryMetad`. The records in memory take the place of the tables, and never lag. */
+export class MemoryQueryHandler implements MemoryFreshness, TableQueries {
+  private readonly service: QueryService;
+  private readonly listsOf = memoizeByObject((_kinds: object) => createListQueries(this.state));
 
-  /** Answers a query. Throws the MetadError that a real node would return. */
-  answer([sentTo = '', named = '']: readonly string[], data: Uint8Array): QueryReply {
-    const { partitions: state } = this;
+  constructor(private readonly state: MemoryPartitions) {
+    const lookup = new InMemoryRecordLookup((one) => state.machine(one), state.directory);
+    const progress: ReplicaProgress = {
+      incarnation: () => state.incarnation,
+      partitions: () => state.partitions(),
+      appliedIndex: (partition) => state.machine(partition).appliedIndex(),
+      lagMs: () => 0,
+    };
+    this.service = new QueryService(state, lookup, progress, this, NO_REMOTE_REPLICAS, this);
+  }
+
+  async answer(
+    [sentTo = '', named = '']: readonly string[],
+    data: Uint8Array,
+  ): Promise<QueryAnswer> {
     const { value } = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
     const { namespace: inBody, query: queryInBody, ...request } = omitQueryZeroValues(value, named);
     const namespace = resolveRequestNamespace(sentTo, inBody);
     const name = resolveRequestName('query', named, queryInBody);
-    const catalog = queryCatalogOf(state.now);
-    const query = catalog.find(name);
-    if (query === null) throw unknownNameError('UNKNOWN_QUERY', name, catalog.names());
-    const checked = parseQueryRequest(namespace, query.params, request);
-    if (checked.position !== undefined) {
-      const history = { incarnation: state.incarnation, partitions: state.partitions() };
-      validateLogPosition(history, parseLogPosition(checked.position), 'position');
-    }
-    if (query.mode === 'record') return this.record(query, checked);
-    if (query.mode === 'outcome') return this.outcome(name, checked);
-    if (query.mode === 'list') return this.list(query, checked);
-    if (query.mode === 'chosen') {
-      return this.list(query.choose(checked.params as never, namespace), checked);
-    }
-    throw notAnswered(name);
+    if (name === 'Catchup') throw notAnswered(name);
+    return this.service.execute(namespace, name, request);
   }
 
   /** Answers a kind's lookup with the clear values of its secret fields. */
-  reveal([namespace = '', kind = '']: readonly string[], data: Uint8Array): QueryReply {
-    const { now, keys } = this.partitions;
+  async reveal(
+    [namespace = '', kind = '']: readonly string[],
+    data: Uint8Array,
+  ): Promise<QueryReply> {
+    const { now, keys } = this.state;
     const declaration = requireKindWithSecrets(now.registry, kind);
-    const reply = this.answer([namespace, queryNames(declaration).get], data);
-    const item = reply.item as unknown as RecordBody;
-    const revealed = revealRecordData(declaration, namespace, item.data, keys);
-    return { ...reply, item: { ...item, data: revealed } };
+    const answer = await this.answer([namespace, queryNames(declaration).get], data);
+    return revealAnswer(answer, declaration, namespace, keys);
   }
 
-  private record(
-    query: RecordByKeyQuery,
-    { namespace, params, consistency }: ValidatedQueryRequest,
-  ): QueryReply {
-    const { partitions: state } = this;
-    checkQueryNamespaceScope(namespace, query.name);
-    const partitionKey = query.partitionKey(namespace, params as never) ?? '';
-    const partition = state.map.partitionOf(partitionKey, true, namespace);
-    if (consistency === 'linearizable') state.requireLeaders([partition]);
-    const key = query.key(params as never);
-    const record = state.machine(partition).lookup(query.kind, namespace, key);
-    const item =
-      record && (query.answer ? query.answer(record, params as never) : toApiRecordBody(record));
-    if (item) return { item: { ...item }, ...this.positionAndLag([partition]) };
-    const message = `no such ${query.kind} in ${namespace}`;
-    throw new MetadError('NOT_FOUND', message, { kind: query.kind, key });
+  async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
+    this.requireConsistency([partition], request);
   }
 
-  private outcome(name: string, { namespace, params }: ValidatedQueryRequest): QueryReply {
-    const { partitions: state } = this;
-    checkQueryNamespaceScope(namespace, name);
-    const { commandId, key } = params as { commandId: string; key?: string };
-    const candidates =
-      key === undefined
-        ? state.partitions()
-        : [false, true].map((isPrefix) => state.map.partitionOf(key, isPrefix, namespace));
-    for (const partition of candidates) {
-      const outcome = state.machine(partition).outcomeOf(namespace, commandId);
-      if (outcome === null) continue;
-      const positionAndLag = this.positionAndLag([partition]);
-      try {
-        const scope = { incarnation: state.incarnation, partition };
-        return {
-          item: { ...toCommandReply({ outcome, duplicate: false }, scope) },
-          ...positionAndLag,
-        };
-      } catch (error) {
-        if (error instanceof MetadError) return { item: { ...error.toBody() }, ...positionAndLag };
-        throw error;
-      }
-    }
-    throw outcomeNotFoundError(commandId, key);
+  async readRow({ name }: SingleRowSqlQuery): Promise<never> {
+    throw notAnswered(name);
   }
 
-  private list(
-    query: ListQuery,
-    { namespace, params, limit, cursor, consistency }: ValidatedQueryRequest,
-  ): QueryReply {
-    const { partitions: state } = this;
+  async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
+    const { state } = this;
+    const { namespace, params, limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const list = this.listsOf(state.now).get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
     if (list === undefined || isPast) throw notAnswered(isPast ? 'from and to' : query.name);
+    const { partitions } = partitionsOfList(query, request, state.map, state.partitions());
+    this.requireConsistency(partitions, request);
     if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
     const hash = hashQueryForPageCursor(query.name, namespace, params);
     const order = resolveListOrder(query, params);
     const after =
       cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
-    const key = query.partitionKey?.(spanned, params as never) ?? null;
-    const partitions =
-      state.partitionsOf(key === null ? null : [key], spanned) ?? state.partitions();
-    if (consistency === 'linearizable') state.requireLeaders(partitions);
     const records = (kind: string) =>
       partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);
     const sign = order.isDescending ? -1 : 1;
@@ -147,34 +114,27 @@ export class MemoryQueryHandler {
       .filter(({ item }) => spanned === null || item['namespace'] === spanned)
       .filter((row) => after === null || compare(row.key, after, sign) > 0)
       .sort((a, b) => compare(a.key, b.key, sign));
-    const items = pageOf(rows, limit ?? DEFAULT_API_LIMITS.pageItemsMax);
-    const last = rows[items.length - 1];
-    const isMore = items.length < rows.length && last !== undefined;
-    const next = isMore ? { cursor: encodeCursor(hash, last.key) } : {};
-    return { items, ...next, ...this.positionAndLag(partitions) };
-  }
-
-  private positionAndLag(partitions: readonly PartitionId[]) {
-    const { partitions: state } = this;
+    const page = new PageBuilder(limit, DEFAULT_API_LIMITS.pageBytesMax, (item) => item);
+    const added = page.addRows(rows.map(({ item }) => item));
+    const last = added < rows.length ? rows[added - 1] : undefined;
     const indexes = partitions.map((one) => [one, state.machine(one).appliedIndex()] as const);
-    return { position: formatMultiPartitionPosition(state.incarnation, indexes), lagMs: 0 };
+    return {
+      items: page.items,
+      ...(last && { cursor: encodeCursor(hash, last.key) }),
+      position: formatMultiPartitionPosition(state.incarnation, indexes),
+      lagMs: 0,
+    };
   }
-}
 
-/**
- * Returns the leading result items that fit within the page's item and byte limits. The first item
- * is always included, even if it is too large.
- */
-function pageOf(rows: readonly SortableListItem[], limit: number): SortableListItem['item'][] {
-  const items: SortableListItem['item'][] = [];
-  let bytes = 0;
-  for (const { item } of rows) {
-    bytes += Buffer.byteLength(JSON.stringify(item)) + 1;
-    const isFull = items.length === limit || bytes > DEFAULT_API_LIMITS.pageBytesMax;
-    if (isFull && items.length > 0) break;
-    items.push(item);
+  private requireConsistency(
+    partitions: readonly PartitionId[],
+    { position, consistency }: ValidatedQueryRequest,
+  ): void {
+    const { state } = this;
+    const history = { incarnation: state.incarnation, partitions: state.partitions() };
+    if (position) validateLogPosition(history, parseLogPosition(position), 'position');
+    if (consistency === 'linearizable') state.requireLeaders(partitions);
   }
-  return items;
 }
 
 /** Compares sort keys in the direction `sign`. A missing value comes last in both directions. */

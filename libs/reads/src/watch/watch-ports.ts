@@ -1,0 +1,79 @@
+import type { RequestBody } from '@metad/contract/requests';
+import type { Clock, PartitionId } from '@metad/foundation';
+import type { IncarnationOrder, RememberedErasures } from '@metad/state-machine';
+import type { ClusterDirectory } from '../cluster-ports.js';
+import type { AllPartitionsEntrySource, RetentionHorizon } from '../entries/event-source.js';
+import type { LocalRecordReader, RecordImageSource } from './local-record-reader.js';
+import type { ConnectionWindow } from './session/connection-window.js';
+
+/** The information about the cluster's partitions that watches need. */
+export type WatchPartitionStatusSource = Pick<
+  LocalRecordReader,
+  'incarnation' | 'partitions' | 'partitionsOf' | 'onChange' | 'kindsGeneration'
+>;
+export type WatchRecordSource = Pick<
+  LocalRecordReader,
+  | 'capture'
+  | 'captureBase'
+  | 'countRecords'
+  | 'bodyText'
+  | 'matchingBodyText'
+  | 'encodeEventRecord'
+  | 'describeDefaults'
+>;
+
+/** The sources of what the cluster remembers about its past: restores, horizons and erasures. */
+export interface HistoryPorts {
+  readonly directory: Pick<ClusterDirectory, 'cluster'>;
+  readonly records: LocalRecordReader;
+  readonly source: AllPartitionsEntrySource &
+    RecordImageSource & { horizon(partition: PartitionId): RetentionHorizon };
+  readonly order: IncarnationOrder;
+  readonly clock: Pick<Clock, 'now'>;
+  /** Returns the erasures that a replica of the partition remembers. */
+  readRemembered(partition: PartitionId): Promise<RememberedErasures>;
+}
+
+/** The destination of one watcher's messages: a NATS inbox or an HTTP response. */
+export interface WatchSink {
+  /** The size limit of a `snapshot-batch` message. Absent unless the client has asked for batches. */
+  readonly batchBytesMax?: number;
+  /** The same for a `change-batch` message. */
+  readonly changeBatchBytesMax?: number;
+  /** The window that the watch shares with the other watches of its client's connection, if that is known. */
+  readonly connectionWindow?: ConnectionWindow;
+  /**
+   * Sends one message to the watch's client. A non-null `mark` is a sequence number that requests
+   * an acknowledgement. When the client acknowledges, the implementation must call
+   * `Watcher.answered(mark)`, which also acknowledges all earlier messages.
+   */
+  send(message: Uint8Array, mark: number | null): void;
+  /** Closes the destination after the watch's last message has been sent. */
+  close(): void;
+}
+
+/** A request on a watch subject. */
+export interface IncomingWatchRequest {
+  /** The namespace in the subject, and the kind if there is one. */
+  readonly names: readonly string[];
+  readonly replySubject: string;
+  read(): RequestBody;
+  rejectRepeatedNames(): void;
+}
+
+/** The slots of a resource that the namespaces share. */
+export interface NamespaceSlots {
+  /** Throws OVERLOADED if no slot is free. */
+  take(namespace: string): void;
+  /** Calls `granted` once it has taken a slot. Returns a function that cancels the wait. */
+  ask(namespace: string, granted: () => void): () => void;
+  release(namespace: string, count?: number, wasRefused?: boolean): void;
+  /** Returns true if a waiting request would get a slot that the namespace releases. */
+  isWanted(namespace: string): boolean;
+}
+
+export type WatchSlots = Readonly<Record<'watches' | 'snapshots' | 'replays', NamespaceSlots>>;
+
+export interface ErrorLogger {
+  error(fields: { readonly err: unknown; readonly partition?: number }, message: string): void;
+}
