@@ -1,19 +1,20 @@
 import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
-import type { QueryReply } from '@metad/contract';
+import type { QueryReply, RecordBody } from '@metad/contract';
 import {
   omitQueryZeroValues,
+  PreEncodedJsonReply,
   resolveRequestName,
   resolveRequestNamespace,
 } from '@metad/contract/requests';
 import { queryNames } from '@metad/kinds';
-import { requireKindWithSecrets } from '@metad/kinds/rules';
+import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
+import { QueryService } from '@metad/reads';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { RevealQuery } from './queries.js';
-import { QueryService, revealAnswer } from '@metad/reads';
 
 /** The label in the metrics of queries. No query has this name, which begins in lower case. */
 const LABEL = 'reveal';
@@ -59,6 +60,12 @@ export class RevealHandler implements IQueryHandler<RevealQuery> {
       true,
       Buffer.from(JSON.stringify(envelope)),
     );
-    return revealAnswer(answer, declaration, namespace, this.keys);
+    const reply = (
+      answer instanceof PreEncodedJsonReply ? answer.toJSON() : answer
+    ) as QueryReply & {
+      readonly item: RecordBody;
+    };
+    const data = revealRecordData(declaration, namespace, reply.item.data, this.keys);
+    return { ...reply, item: { ...reply.item, data } };
   }
 }

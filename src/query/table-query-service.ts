@@ -1,10 +1,6 @@
 import { Inject, Injectable } from '@nestjs/common';
 import { ALL_NAMESPACES, DEFAULT_API_LIMITS, MetadError, type QueryReply } from '@metad/contract';
-import {
-  checkQueryNamespaceScope,
-  PreEncodedJsonReply,
-  type ValidatedQueryRequest,
-} from '@metad/contract/requests';
+import { PreEncodedJsonReply, type ValidatedQueryRequest } from '@metad/contract/requests';
 import type { StoredRecord } from '@metad/eventsourcing';
 import type { ConcurrencyLimiter } from '../limits/concurrency-limiter.js';
 import { NamespaceLimiters } from '../limits/namespace-limiters.js';
@@ -13,14 +9,7 @@ import { ProjectionTableReader } from '../projection/projection-table-reader.js'
 import { BrokerLimits } from '../transport/nats/broker-limits.js';
 import { EqualityListService } from './equality-list-service.js';
 import { HistoryReader } from './history-reader.js';
-import {
-  InMemoryRecordLookup,
-  partitionsOfList,
-  type ListedPartitions,
-  type QueryAnswer,
-  type RecordLookup,
-  type TableQueries,
-} from '@metad/reads';
+import type { ListedPartitions, QueryAnswer, TableQueries } from '@metad/reads';
 import { LocalReadBarrier } from './local/local-read-barrier.js';
 import type { ChangeTest } from './local/unwritten-changes.js';
 import {
@@ -42,7 +31,6 @@ export class TableQueryService implements TableQueries {
   private readonly connections: Pick<ConcurrencyLimiter, 'during'>;
 
   constructor(
-    @Inject(InMemoryRecordLookup) private readonly lookup: RecordLookup,
     @Inject(LocalReadBarrier) private readonly barrier: ReadBarrier,
     /**
      * The PostgreSQL tables that list queries read, or null if the node runs without a database.
@@ -56,14 +44,17 @@ export class TableQueryService implements TableQueries {
     this.connections = limits.open('lists', 'lists', defaultProjectionSettings.queryConnectionsMax);
   }
 
-  async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryAnswer> {
+  async readList(
+    query: ListQuery,
+    request: ValidatedQueryRequest,
+    listed: ListedPartitions,
+  ): Promise<QueryAnswer> {
     const tables = this.requireTables();
     if (query.asEqualityList && request.namespace !== ALL_NAMESPACES) {
-      const listed = this.partitionsOfList(query, request);
       const reply = await this.equalityLists.read(query, request, listed, this.freshness);
       if (reply !== null) return reply;
     }
-    const demand = await this.waitForTables(tables, query, request);
+    const demand = await this.waitForTables(tables, query, request, listed);
     const history = this.historyReader(tables, query, demand);
     const { namespace, params, limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const page = await this.connections.during(namespace, () =>
@@ -85,10 +76,13 @@ export class TableQueryService implements TableQueries {
     return new PreEncodedJsonReply(text, { items: page.items, ...rest });
   }
 
-  async readRow(query: SingleRowSqlQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
+  async readRow(
+    query: SingleRowSqlQuery,
+    request: ValidatedQueryRequest,
+    listed: ListedPartitions,
+  ): Promise<QueryReply> {
     const tables = this.requireTables();
-    checkQueryNamespaceScope(request.namespace, query.name);
-    const demand = await this.waitForTables(tables, query, request);
+    const demand = await this.waitForTables(tables, query, request, listed);
     const { text, values } = buildPageStatement(query, request, null, 1);
     const reader = this.historyReader(tables, query, demand) ?? tables;
     const { rows, at } = await this.connections.during(request.namespace, () =>
@@ -121,9 +115,9 @@ export class TableQueryService implements TableQueries {
     tables: ProjectionTables,
     query: ListQuery | SingleRowSqlQuery,
     request: ValidatedQueryRequest,
+    { partitions, partitionKeys }: ListedPartitions,
   ): Promise<SqlReadConsistencyRequirements> {
     const { namespace, params } = request;
-    const { partitions, partitionKeys } = this.partitionsOfList(query, request);
     this.freshness.checkMoments(query, request, partitions);
     const opened = tables.waitUntilOpened(query.projection);
     if (opened !== undefined) await opened;
@@ -145,13 +139,6 @@ export class TableQueryService implements TableQueries {
       affects,
       scope,
     );
-  }
-
-  private partitionsOfList(
-    query: ListQuery | SingleRowSqlQuery,
-    request: ValidatedQueryRequest,
-  ): ListedPartitions {
-    return partitionsOfList(query, request, this.lookup.map(), this.barrier.partitions());
   }
 
   private requireTables(): ProjectionTables {

@@ -38,9 +38,10 @@ async function start() {
   };
   const node = broker.connect();
   const startService = (replica, wait) => {
-    const started = new WatchTestNode(replica).createService(
+    const watching = new WatchTestNode(replica);
+    const started = watching.createService(
       { clock, snapshotBarrier: { wait } },
-      node,
+      watching.createDelivery(node),
     );
     started.start();
     cleanups.push(() => started.stop());

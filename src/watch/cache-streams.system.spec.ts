@@ -60,7 +60,10 @@ async function start(log, maxPayload = 1024 * 1024) {
       if (!faults.hasLeader) throw new MetadError('NO_LEADER', 'no leader answers');
       return new Map(partitions.map((id) => [id, replica.head(id)]));
     };
-    service = node.createService({ clock, snapshotBarrier: { wait } }, connection);
+    service = node.createService(
+      { clock, snapshotBarrier: { wait } },
+      node.createDelivery(connection),
+    );
     service.start();
   };
   const request = async (body) => {

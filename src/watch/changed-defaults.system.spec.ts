@@ -29,7 +29,7 @@ function startNode(initial: object = {}) {
     });
   apply(initial);
   const connection = new MemoryBroker().connect();
-  const service = node.createService({ clock }, connection);
+  const service = node.createService({ clock }, node.createDelivery(connection));
   let opened = 0;
   async function watch(fields: object = { watchDefaults: true }) {
     const inbox = `_INBOX.prod.${(opened += 1)}`;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
-import { asPartitionId, seededRandom, delay } from '@metad/foundation';
+import { asPartitionId, seededRandom } from '@metad/foundation';
 import { assigned, placed } from '../../test/fixtures/projection/applied-log.js';
 import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
@@ -162,8 +162,6 @@ describe('a confirmation on a node without replicas', () => {
       new SnapshotBarrier(null, leaders, source),
       node.log,
       cluster.clock,
-      null,
-      () => delay(cluster.clock, 20),
     );
     const confirm = () =>
       cluster.finish(

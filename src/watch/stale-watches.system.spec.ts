@@ -18,7 +18,7 @@ function startNode() {
   const { sessions } = node;
   const connection = new MemoryBroker().connect();
   const delivery = node.createDelivery(connection);
-  const service = node.createService({ clock, inboxDelivery: delivery });
+  const service = node.createService({ clock }, delivery);
   const request = (body: object) =>
     service.openOrClose(new TestRequest(['prod'], Buffer.from(JSON.stringify(body))));
 

@@ -1,12 +1,9 @@
-import { Module } from '@nestjs/common';
+import { Module, type Provider, type Type } from '@nestjs/common';
 import { NamedReaders, RegisteredModels } from '@metad/state-machine';
 import { CommandModule } from '../command/command.module.js';
 import { CommonModule } from '../common/common.module.js';
 import { provideClass } from '../common/provide-class.js';
-import { CLOCK, LOGGER } from '../common/tokens.js';
 import { ConsensusService } from '../consensus/consensus.service.js';
-import { KnownKinds } from '../consensus/state/known-kinds.js';
-import { PartitionDirectory } from '../consensus/state/partition-directory.js';
 import { TransactionBarrier } from '../consensus/transactions/transaction-barrier.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { EntriesModule } from '../consensus/entries/entries.module.js';
@@ -24,13 +21,11 @@ import {
   WatchHub,
   ErasureTracker,
   LocalRecordReader,
-  PartitionProber,
-  ModelInquiries,
   WatchSessions,
   SnapshotBarrier,
   WatchMessageEncoder,
   WatchService,
-  WatchRequestRouter,
+  WatchEngine,
 } from '@metad/reads';
 import { KindChangeOperations } from './kind-change.operations.js';
 import { ReadEventsHandler } from './read-events.handler.js';
@@ -42,7 +37,16 @@ import { ReaderSweeper } from './readers/reader-sweeper.js';
 import { ReaderOperations } from './readers/reader.operations.js';
 import { WatchConcurrencyLimits } from './watch-concurrency-limits.js';
 import { WatchController } from './watch.controller.js';
-import { NodeHistoryPorts, NodeWatchPorts } from './node-watch-ports.js';
+import { NodeWatchPorts } from './node-watch-ports.js';
+
+const providePart = <Part extends keyof WatchEngine>(
+  type: Type<WatchEngine[Part]>,
+  part: Part,
+): Provider => ({
+  provide: type,
+  inject: [WatchEngine],
+  useFactory: (engine: WatchEngine) => engine[part],
+});
 
 /** Provides watches, named readers, the administration of read models, the event feed and the `Catchup` query. */
 @Module({
@@ -61,31 +65,18 @@ import { NodeHistoryPorts, NodeWatchPorts } from './node-watch-ports.js';
   ],
   controllers: [WatchController],
   providers: [
-    provideClass(LocalRecordReader, [ClusterEntrySource, PartitionDirectory, KnownKinds]),
-    provideClass(WatchMessageEncoder, [LocalRecordReader]),
-    provideClass(ErasureTracker, [NodeHistoryPorts]),
-    provideClass(WatchHub, [ClusterEntrySource, LocalRecordReader, WatchMessageEncoder, LOGGER]),
-    provideClass(WatchSessions, [
-      WatchHub,
-      ClusterEntrySource,
-      LocalRecordReader,
-      LocalRecordReader,
-      ErasureTracker,
-      WatchMessageEncoder,
-      WatchConcurrencyLimits,
-      CLOCK,
-      LOGGER,
-    ]),
     provideClass(SnapshotBarrier, [ConsensusService, TransactionBarrier, ClusterEntrySource]),
-    provideClass(PartitionProber, [PartitionDirectory, KnownKinds, SnapshotBarrier]),
-    provideClass(ModelInquiries, [NodeHistoryPorts]),
-    provideClass(WatchService, [NodeWatchPorts]),
-    provideClass(WatchRequestRouter, [WatchService, ModelInquiries, PartitionProber]),
-    provideClass(NamedReaders, [NodeReaderPorts]),
-    provideClass(RegisteredModels, [NodeReaderPorts, NamedReaders]),
+    provideClass(WatchEngine, [NodeWatchPorts]),
+    providePart(ErasureTracker, 'erasures'),
+    providePart(LocalRecordReader, 'records'),
+    providePart(NamedReaders, 'readers'),
+    providePart(RegisteredModels, 'models'),
+    providePart(WatchHub, 'hub'),
+    providePart(WatchMessageEncoder, 'messages'),
+    providePart(WatchService, 'service'),
+    providePart(WatchSessions, 'sessions'),
     EventFeed,
     KindChangeOperations,
-    NodeHistoryPorts,
     NodeReaderPorts,
     NodeWatchPorts,
     ReadEventsHandler,

@@ -25,7 +25,7 @@ class WatchingNode {
   static async start(url: string, name: string, log: FakeWatchLog): Promise<WatchingNode> {
     const connection = await connect({ servers: url, name, reconnectTimeWait: 20 });
     const stage = new WatchTestNode(log);
-    const service = stage.createService({ node: name }, connection);
+    const service = stage.createService({ node: name }, stage.createDelivery(connection));
     service.start();
     connection.subscribe(subjects.watches, {
       queue: 'metad',

@@ -34,7 +34,6 @@ export {
 } from './entries/event-source.js';
 export { horizonDetails } from './entries/horizon-details.js';
 export { InMemoryRecordLookup } from './query/in-memory-record-lookup.js';
-export { partitionsOfList, type ListedPartitions } from './query/listed-partitions.js';
 export { PageBuilder } from './query/page-builder.js';
 export type {
   QueryAnswer,
@@ -42,17 +41,16 @@ export type {
   ReplicaProgress,
   MemoryFreshness,
   RemoteLookups,
+  ListedPartitions,
   TableQueries,
 } from './query/query-ports.js';
 export { QueryService } from './query/query-service.js';
-export { revealAnswer } from './query/reveal-answer.js';
 export { WatchHub } from './watch/channel/watch-hub.js';
 export { connectionTokenOf, ConnectionWindows } from './watch/connection-windows.js';
 export { EncodedChange } from './watch/encoded-change.js';
 export { ErasureTracker } from './watch/erasure-tracker.js';
 export { InboxDelivery, type InboxConnection, type InboxOptions } from './watch/inbox-delivery.js';
 export { LocalRecordReader, type BaseImage } from './watch/local-record-reader.js';
-export { ModelInquiries } from './watch/model-inquiries.js';
 export { PartitionProber } from './watch/partition-prober.js';
 export { connectionBytesMax, ConnectionWindow } from './watch/session/connection-window.js';
 export {
@@ -63,16 +61,16 @@ export {
 export { Watcher } from './watch/session/watcher.js';
 export { SnapshotBarrier } from './watch/snapshot-barrier.js';
 export { WatchConfirmer } from './watch/watch-confirmer.js';
+export { WatchEngine } from './watch/watch-engine.js';
 export { WatchMessageEncoder } from './watch/watch-message-encoder.js';
 export type {
   WatchPartitionStatusSource,
   WatchRecordSource,
-  HistoryPorts,
+  WatchReaderPort,
+  WatchPorts,
   WatchSink,
   NamespaceSlots,
-  ErrorLogger,
 } from './watch/watch-ports.js';
-export { WatchRequestRouter } from './watch/watch-request-router.js';
 export {
   parseWatchStart,
   watchStartIndex,

@@ -37,7 +37,7 @@ export class KindsRefresher {
 
   constructor(
     @Inject(ConsensusService) private readonly consensus: Pick<ConsensusService, 'linearize'>,
-    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now' | 'onChange'>,
+    @Inject(KnownKinds) readonly known: Pick<KnownKinds, 'now' | 'presented' | 'onChange'>,
   ) {}
 
   /**

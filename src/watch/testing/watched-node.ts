@@ -1,6 +1,11 @@
 import type { NatsConnection } from '@nats-io/transport-node';
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machine';
+import {
+  DEFAULT_NAMESPACE_QUOTA,
+  type NamespaceQuota,
+  type NamedReaders,
+  type RegisteredModels,
+} from '@metad/state-machine';
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
@@ -30,6 +35,7 @@ import type { FakeWatchLog } from './fake-watch-log.js';
 import { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
 import { createStubKindsRefresher } from '../../consensus/kinds/testing/applied.js';
 import { inboxOptionsOf } from '../node-watch-ports.js';
+import type { PartitionId } from '@metad/foundation';
 
 interface Received {
   readonly event: string;
@@ -104,11 +110,8 @@ export class WatchTestNode {
     const consensus = { serves: () => this.leads };
     const subjects = createNatsSubjectBuilders('metad.v1');
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
-    const erasures = new ErasureTracker({
-      source,
-      records: log,
-      readRemembered: async (partition) => log.rememberedErasures(partition),
-    });
+    const readRemembered = async (partition: PartitionId) => log.rememberedErasures(partition);
+    const erasures = new ErasureTracker({ source, readRemembered }, log);
     this.catchup = new ReadEventsHandler(
       source,
       log,
@@ -122,7 +125,6 @@ export class WatchTestNode {
     this.sessions = new WatchSessions(
       this.hub,
       source,
-      log,
       log,
       erasures,
       messages,
@@ -138,25 +140,30 @@ export class WatchTestNode {
     feed.start();
   }
 
-  /** Creates the node's watch service. Without a connection, it serves only the sinks that a test passes. */
+  /** Creates the node's watch service. Without a delivery, it serves only the sinks that a test passes. */
   createService(
     ports: Partial<WatchServicePorts> = {},
-    connection?: InboxConnection,
+    delivery?: InboxDelivery,
+    readers?: NamedReaders,
+    models?: RegisteredModels,
   ): WatchService {
-    const { sessions, log, kinds } = this;
-    return new WatchService({
+    const all = {
       node: 'n1',
-      sessions,
-      inboxDelivery: connection ? this.createDelivery(connection) : (null as never),
+      usesTimers: true,
       inboxes: new ReplySubjectPolicy(null),
-      partitions: log,
-      kinds: createStubKindsRefresher(kinds),
+      kinds: createStubKindsRefresher(this.kinds),
       snapshotBarrier: { wait: () => Promise.resolve(new Map()) },
-      readers: null as never,
-      models: null as never,
       clock: systemClock,
       ...ports,
-    });
+    };
+    return new WatchService(
+      all,
+      this.sessions,
+      delivery as never,
+      this.log,
+      readers as never,
+      models as never,
+    );
   }
 
   createDelivery(connection: InboxConnection): InboxDelivery {

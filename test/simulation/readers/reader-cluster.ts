@@ -54,14 +54,10 @@ class SimulatedNode {
     this.readers = new NamedReaders(ports);
     this.models = new RegisteredModels(ports, this.readers);
     this.service = watches.createService(
-      {
-        node: name,
-        clock,
-        snapshotBarrier: { wait: () => this.barrier() },
-        readers: this.readers,
-        models: this.models,
-      },
-      this.connection,
+      { node: name, clock, snapshotBarrier: { wait: () => this.barrier() } },
+      watches.createDelivery(this.connection),
+      this.readers,
+      this.models,
     );
     this.sweeps = new PeriodicTask(clock, READER_SWEEP_MS, async () => {
       await Promise.all([this.readers.sweep(), this.models.sweep()]);

@@ -106,7 +106,7 @@ describeWith(missingNatsServer(), 'a cache that the broker denies', () => {
     cleanups.push(() => broker.stop());
     const connection = await connect({ servers: broker.url, user: 'node', pass: 'node' });
     cleanups.push(() => connection.close());
-    const service = stage.createService({}, connection);
+    const service = stage.createService({}, stage.createDelivery(connection));
     service.start();
     cleanups.push(() => service.stop());
     connection.subscribe(SUBJECT, {

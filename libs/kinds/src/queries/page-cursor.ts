@@ -70,7 +70,6 @@ export function decodeCursor(
   text: string,
   hash: string,
   { types, hasNulls }: { readonly types: readonly CursorKeyType[]; readonly hasNulls: boolean },
-  upgrade = (keys: readonly CursorKey[]): readonly CursorKey[] => keys,
 ): PageCursor['k'] {
   const cursor = parse(text);
   if (!cursor)
@@ -87,7 +86,7 @@ export function decodeCursor(
   if (keys.length !== types.length || !keys.every(fits)) {
     throw invalidCursor('is not a valid page cursor for this query');
   }
-  return upgrade(keys);
+  return keys;
 }
 
 /**

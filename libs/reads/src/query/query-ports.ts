@@ -37,8 +37,22 @@ export interface RemoteLookups {
   ): Promise<QueryReply>;
 }
 
+/** The partitions that can hold the records of a list, and the partition keys that select them. */
+export interface ListedPartitions {
+  readonly partitions: readonly PartitionId[];
+  readonly partitionKeys: readonly string[] | null;
+}
+
 /** Answers the queries that are defined in SQL. */
 export interface TableQueries {
-  readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryAnswer>;
-  readRow(query: SingleRowSqlQuery, request: ValidatedQueryRequest): Promise<QueryReply>;
+  readList(
+    query: ListQuery,
+    request: ValidatedQueryRequest,
+    listed: ListedPartitions,
+  ): Promise<QueryAnswer>;
+  readRow(
+    query: SingleRowSqlQuery,
+    request: ValidatedQueryRequest,
+    listed: ListedPartitions,
+  ): Promise<QueryReply>;
 }

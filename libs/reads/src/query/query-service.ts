@@ -1,4 +1,5 @@
 import {
+  ALL_NAMESPACES,
   formatLogPosition,
   invalidFieldError,
   MetadError,
@@ -20,12 +21,15 @@ import {
   outcomeNotFoundError,
   queryCatalogOf,
   type CommandOutcomeQuery,
+  type ListQuery,
   type QueryCatalog,
+  type SingleRowSqlQuery,
   type RecordByKeyQuery,
 } from '@metad/kinds/queries';
 import { mayLackFieldDefaults, withFieldDefaults } from '@metad/kinds/rules';
 import type { ClusterKinds } from '../cluster-ports.js';
 import type {
+  ListedPartitions,
   MemoryFreshness,
   QueryAnswer,
   RecordLookup,
@@ -83,7 +87,8 @@ export class QueryService {
         const { now } = this.kinds;
         const list =
           query.mode === 'list' ? query : query.choose(checked.params as never, namespace);
-        return this.tables.readList(list, checked).catch((error: unknown) => {
+        const listed = this.partitionsOfList(list, checked);
+        return this.tables.readList(list, checked, listed).catch((error: unknown) => {
           // The view may have lost a column while the list was waiting for the tables.
           const isUnreadable = error instanceof MetadError && error.code === 'RESTORING';
           if (!isUnreadable || now === this.kinds.now) throw error;
@@ -91,7 +96,8 @@ export class QueryService {
         });
       }
       case 'row':
-        return this.tables.readRow(query, checked);
+        checkQueryNamespaceScope(namespace, query.name);
+        return this.tables.readRow(query, checked, this.partitionsOfList(query, checked));
       case 'outcome':
         return this.findOutcome(query, checked, at, (partition) =>
           this.lookUpRemotely(partition, namespace, name, request),
@@ -240,6 +246,18 @@ export class QueryService {
     const item = this.lookup.outcomeOf(partition, request.namespace, commandId);
     if (item) return { item, ...this.positionAndLag(partition) };
     throw outcomeNotFoundError(commandId, key);
+  }
+
+  private partitionsOfList(
+    query: ListQuery | SingleRowSqlQuery,
+    { namespace, params }: ValidatedQueryRequest,
+  ): ListedPartitions {
+    const spanned = namespace === ALL_NAMESPACES ? null : namespace;
+    const key = query.partitionKey?.(spanned, params as never) ?? null;
+    const partitionKeys = key === null ? null : [key];
+    const partitions =
+      this.lookup.map().partitionsOf(partitionKeys, spanned) ?? this.barrier.partitions();
+    return { partitions, partitionKeys };
   }
 
   /**

@@ -7,14 +7,9 @@ import {
   type AllPartitionsEntrySource,
   type LogReader,
 } from '../entries/event-source.js';
-import type { HistoryPorts } from './watch-ports.js';
+import type { WatchPartitionStatusSource, WatchPorts } from './watch-ports.js';
 
 const entriesPerRead = 1_024;
-
-interface ErasureTrackerDependencies extends Pick<HistoryPorts, 'readRemembered'> {
-  readonly source: Pick<AllPartitionsEntrySource, 'read' | 'release'>;
-  readonly records: Pick<HistoryPorts['records'], 'incarnation'>;
-}
 
 interface TrackedPartition {
   readonly incarnation: string;
@@ -34,14 +29,19 @@ interface TrackedPartition {
 export class ErasureTracker {
   private readonly partitions = new Map<PartitionId, TrackedPartition>();
 
-  constructor(private readonly dependencies: ErasureTrackerDependencies) {}
+  constructor(
+    private readonly ports: Pick<WatchPorts, 'readRemembered'> & {
+      readonly source: AllPartitionsEntrySource;
+    },
+    private readonly records: Pick<WatchPartitionStatusSource, 'incarnation'>,
+  ) {}
 
   /**
    * Returns the erasures that follow the log index `after`. Call it after reading the records or the
    * entries that they may cover. Throws like a read of the log.
    */
   async erasedAfter(partition: PartitionId, after: number): Promise<ErasedHistory> {
-    const { items, forgottenThrough } = await this.dependencies.readRemembered(partition);
+    const { items, forgottenThrough } = await this.ports.readRemembered(partition);
     const tracked = this.trackedOf(partition);
     const { latest } = tracked.indexes;
     if (forgottenThrough > latest) tracked.completeAfter = forgottenThrough;
@@ -66,7 +66,7 @@ export class ErasureTracker {
   }
 
   private trackedOf(partition: PartitionId): TrackedPartition {
-    const incarnation = this.dependencies.records.incarnation();
+    const incarnation = this.records.incarnation();
     let tracked = this.partitions.get(partition);
     if (tracked?.incarnation !== incarnation) {
       tracked = { incarnation, indexes: new ErasureIndexes(), completeAfter: 0, search: null };
@@ -80,7 +80,7 @@ export class ErasureTracker {
     tracked: TrackedPartition,
     after: number,
   ): Promise<void> {
-    const { source } = this.dependencies;
+    const { source } = this.ports;
     const reader: LogReader = { readerType: 'other', selection: [] };
     const end = tracked.completeAfter;
     try {

@@ -156,7 +156,7 @@ export class InboxDelivery {
         'is required unless the id of the watch is a UUID; send the inbox with which the watch was opened',
       );
     }
-    if (this.closeHere(scope, watchId, inbox)) return;
+    if (this.closeHere(scope, watchId, inbox) || this.connection.isClosed()) return;
     const names = inbox === undefined ? [scope, watchId] : [scope, watchId, inbox];
     this.connection.publish(this.closeSubject(), names.join(' '));
   }

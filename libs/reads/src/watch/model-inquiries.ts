@@ -23,14 +23,18 @@ import {
   findErasureIndex,
   type RememberedErasures,
 } from '@metad/state-machine';
-import type { HistoryPorts, IncomingWatchRequest } from './watch-ports.js';
+import type { LocalRecordReader } from './local-record-reader.js';
+import type { IncomingWatchRequest, WatchPorts } from './watch-ports.js';
 
 /**
  * Tells read models whether their tables can continue, and how large a snapshot is. They ask on the watch subject of their
  * namespace, so a service needs no further permission at the broker.
  */
 export class ModelInquiries {
-  constructor(private readonly ports: HistoryPorts) {}
+  constructor(
+    private readonly ports: WatchPorts,
+    private readonly records: LocalRecordReader,
+  ) {}
 
   /** Resolves with null for any other request on a watch subject. */
   async answer(
@@ -46,18 +50,16 @@ export class ModelInquiries {
     if (request['lineage'] !== undefined) return this.describeLineage(namespace, request);
     if (request['count'] !== undefined) return this.countRecords(namespace, request);
     const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(defaultsRequestSchema, request));
-    const { records } = this.ports;
-    return { incarnation: records.incarnation(), ...records.describeDefaults(kinds) };
+    return { incarnation: this.records.incarnation(), ...this.records.describeDefaults(kinds) };
   }
 
   private countRecords(namespace: string, request: object): RecordCountReply {
     const { kinds = [] } = parseWatchFilterOptions(parseWithSchema(countRequestSchema, request));
     const only = namespace === ALL_NAMESPACES ? null : namespace;
-    const { records: reader, source } = this.ports;
     let records = 0;
-    for (const partition of reader.partitionsOf(null, only) ?? reader.partitions()) {
+    for (const partition of this.records.partitionsOf(null, only) ?? this.records.partitions()) {
       for (const kind of kinds) {
-        const count = source.countRecords(partition, only, kind);
+        const count = this.ports.source.countRecords(partition, only, kind);
         if (count === null) return { records: null };
         records += count;
       }
@@ -67,15 +69,15 @@ export class ModelInquiries {
 
   private async describeLineage(namespace: string, request: object): Promise<LineageReply> {
     const { lineage: since, namespaces, skipped } = parseWithSchema(lineageRequestSchema, request);
-    const { records, directory, source, order, clock } = this.ports;
+    const { directory, source, incarnationOrder, clock } = this.ports;
     const cluster = directory.cluster();
     const only = namespace === ALL_NAMESPACES ? null : namespace;
-    const partitions = records.partitionsOf(null, only) ?? records.partitions();
+    const partitions = this.records.partitionsOf(null, only) ?? this.records.partitions();
     await source.refresh(partitions);
     const read = await Promise.all(partitions.map((one) => this.readExtent(one, namespace)));
     const remembered = new Map(read.map(({ extent, erasures }) => [extent.partition, erasures]));
     const restoresOf = (one: string): RestoreDescription[] | null =>
-      describeRestoresSince(cluster, since, one, order);
+      describeRestoresSince(cluster, since, one, incarnationOrder);
     return {
       incarnation: cluster.incarnation,
       time: formatIsoTime(clock.now()),

@@ -9,6 +9,8 @@ import type { Watcher } from './session/watcher.js';
 import type { SnapshotBarrier } from './snapshot-barrier.js';
 import type { WatchPartitionStatusSource } from './watch-ports.js';
 
+/** Requests are collected for this long, which limits the load on the leaders. */
+const collectMs = 20;
 /** Time for which a confirmation waits until its watch has been sent the confirmed entries. */
 const deliveryMsMax = 2_000;
 const deliveryCheckMs = 10;
@@ -52,8 +54,7 @@ export class WatchConfirmer {
     private readonly partitions: WatchPartitionStatusSource,
     private readonly clock: Clock,
     private readonly readers: Pick<NamedReaders, 'register'>,
-    /** Resolves when a round has collected its requests. */
-    private readonly collect: () => Promise<void>,
+    private readonly collectFor = (ms: number): Promise<void> => delay(clock, ms),
   ) {}
 
   /** Throws INVALID_ARGUMENT, NOT_FOUND, OVERLOADED, NO_LEADER or POSITION_NOT_REACHED. */
@@ -79,7 +80,7 @@ export class WatchConfirmer {
 
   private joinNextRound(filter: WatchFilter): Promise<Indexes> {
     const { started, byFilter } = (this.nextRound ??= {
-      started: this.collect().then(() => void (this.nextRound = null)),
+      started: this.collectFor(collectMs).then(() => void (this.nextRound = null)),
       byFilter: new Map<string, Promise<Indexes>>(),
     });
     let indexes = byFilter.get(filter.key);

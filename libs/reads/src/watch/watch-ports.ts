@@ -1,10 +1,13 @@
 import type { RequestBody } from '@metad/contract/requests';
 import type { Clock, PartitionId } from '@metad/foundation';
-import type { IncarnationOrder, RememberedErasures } from '@metad/state-machine';
-import type { ClusterDirectory } from '../cluster-ports.js';
+import type { IncarnationOrder, ReaderPorts, RememberedErasures } from '@metad/state-machine';
+import type { ClusterDirectory, ClusterKinds } from '../cluster-ports.js';
 import type { AllPartitionsEntrySource, RetentionHorizon } from '../entries/event-source.js';
 import type { LocalRecordReader, RecordImageSource } from './local-record-reader.js';
 import type { ConnectionWindow } from './session/connection-window.js';
+import type { InboxConnection, InboxOptions } from './inbox-delivery.js';
+import type { SnapshotBarrier } from './snapshot-barrier.js';
+import type { InboxPolicy } from './watch-request.js';
 
 /** The information about the cluster's partitions that watches need. */
 export type WatchPartitionStatusSource = Pick<
@@ -22,14 +25,31 @@ export type WatchRecordSource = Pick<
   | 'describeDefaults'
 >;
 
-/** The sources of what the cluster remembers about its past: restores, horizons and erasures. */
-export interface HistoryPorts {
-  readonly directory: Pick<ClusterDirectory, 'cluster'>;
-  readonly records: LocalRecordReader;
+/** The ports of named readers that `WatchEngine` itself implements. */
+export type WatchReaderPort = 'countWatches' | 'fetchHeads' | 'readPosition';
+
+/** What watches need from a node or from `MemoryMetad`. */
+export interface WatchPorts {
+  readonly node: string;
+  /** If false, no heartbeats are sent, no reply is delayed, and the owner must send the progress messages. */
+  readonly usesTimers: boolean;
+  readonly directory: ClusterDirectory;
+  readonly kinds: {
+    readonly known: ClusterKinds;
+    /** Repeats `work` if it has failed because this node has not learned of a kind yet. */
+    withRefresh<Result>(work: () => Promise<Result>): Promise<Result>;
+  };
   readonly source: AllPartitionsEntrySource &
     RecordImageSource & { horizon(partition: PartitionId): RetentionHorizon };
-  readonly order: IncarnationOrder;
-  readonly clock: Pick<Clock, 'now'>;
+  readonly incarnationOrder: IncarnationOrder;
+  readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait' | 'findUnavailable'>;
+  readonly readerPorts: Omit<ReaderPorts, WatchReaderPort>;
+  readonly connection: InboxConnection;
+  readonly inboxOptions: InboxOptions;
+  readonly inboxes: InboxPolicy;
+  readonly slots: WatchSlots;
+  readonly clock: Clock;
+  readonly logger: ErrorLogger;
   /** Returns the erasures that a replica of the partition remembers. */
   readRemembered(partition: PartitionId): Promise<RememberedErasures>;
 }

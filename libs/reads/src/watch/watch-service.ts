@@ -1,6 +1,6 @@
 import { MetadError, parseWithSchema, requireValidName } from '@metad/contract';
 import { modelAnswerSchema, resolveRequestNamespace } from '@metad/contract/requests';
-import { delay, PeriodicTask, type Clock } from '@metad/foundation';
+import { delay, PeriodicTask } from '@metad/foundation';
 import { BUILT_IN_DECLARATIONS, type KindDeclaration } from '@metad/kinds';
 import {
   parseWatchFilter,
@@ -19,17 +19,20 @@ import {
   type NamedReaders,
   type RegisteredModels,
 } from '@metad/state-machine';
-import type { ClusterKinds } from '../cluster-ports.js';
 import { connectionTokenOf } from './connection-windows.js';
 import type { InboxDelivery } from './inbox-delivery.js';
 import type { SnapshotBarrier } from './snapshot-barrier.js';
 import { WatchConfirmer } from './watch-confirmer.js';
-import type { IncomingWatchRequest, WatchPartitionStatusSource, WatchSink } from './watch-ports.js';
+import type {
+  IncomingWatchRequest,
+  WatchPartitionStatusSource,
+  WatchPorts,
+  WatchSink,
+} from './watch-ports.js';
 import {
   parseCloseWatchRequest,
   parseOpenWatchRequest,
   parseWatchStart,
-  type InboxPolicy,
   type OpenWatch,
   type WatchStartPosition,
 } from './watch-request.js';
@@ -37,58 +40,36 @@ import type { WatchSessions } from './session/watch-sessions.js';
 import type { Watcher } from './session/watcher.js';
 
 const sweepMs = 1_000;
+const heartbeatMs = 500;
+/**
+ * A node delays its reply to a ping by a random time up to this limit. Consumers take the first
+ * reply, so the watches of a failed node would otherwise all move to the nearest node.
+ */
+const pingDelayMsMax = 20;
+/** A node that is not current delays its reply by this much more, so that a current node wins. */
+const stalePingDelayMs = 300;
 
-/** The delays that serve a cluster of several nodes. */
-export interface WatchTiming {
-  /** The interval between heartbeats, or null if clients must not expect any. */
-  readonly heartbeatMs: number | null;
-  /** Confirmations are collected for this long, which limits the load on the leaders. */
-  readonly collectMs: number;
-  /**
-   * A node delays its reply to a ping by a random time up to this limit. Consumers take the first
-   * reply, so the watches of a failed node would otherwise all move to the nearest node.
-   */
-  readonly pingDelayMsMax: number;
-  /** A node that is not current delays its reply by this much more, so that a current node wins. */
-  readonly stalePingDelayMs: number;
-}
-
-const clusterTiming: WatchTiming = {
-  heartbeatMs: 500,
-  collectMs: 20,
-  pingDelayMsMax: 20,
-  stalePingDelayMs: 300,
-};
-
-export interface WatchServicePorts {
-  /** The name of this node. */
-  readonly node: string;
-  readonly sessions: WatchSessions;
-  readonly inboxDelivery: InboxDelivery;
-  readonly inboxes: InboxPolicy;
-  readonly partitions: WatchPartitionStatusSource;
-  readonly kinds: {
-    readonly known: Pick<ClusterKinds, 'now' | 'onChange'>;
-    /** Repeats `work` if it has failed because this node has not learned of a kind yet. */
-    withRefresh<Result>(work: () => Promise<Result>): Promise<Result>;
-  };
-  readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'>;
-  readonly readers: NamedReaders;
-  readonly models: RegisteredModels;
-  readonly clock: Clock;
-}
+export type WatchServicePorts = Pick<
+  WatchPorts,
+  'node' | 'usesTimers' | 'kinds' | 'inboxes' | 'clock'
+> & { readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait'> };
 
 /** Opens and closes watches, for both NATS and HTTP clients. */
 export class WatchService {
   private readonly watchConfirmer: WatchConfirmer;
   private readonly readerRequests: ReaderRequests;
-  private readonly tasks: PeriodicTask[] = [];
+  private readonly sweeps: PeriodicTask;
+  private readonly heartbeats: PeriodicTask;
 
   constructor(
     private readonly ports: WatchServicePorts,
-    private readonly timing = clusterTiming,
+    private readonly sessions: WatchSessions,
+    private readonly inboxDelivery: InboxDelivery,
+    private readonly partitions: WatchPartitionStatusSource,
+    private readonly readers: NamedReaders,
+    private readonly models: RegisteredModels,
   ) {
-    const { sessions, inboxDelivery, partitions, kinds, snapshotBarrier, readers, clock } = ports;
+    const { kinds, snapshotBarrier, clock } = ports;
     this.watchConfirmer = new WatchConfirmer(
       inboxDelivery,
       sessions,
@@ -96,21 +77,19 @@ export class WatchService {
       partitions,
       clock,
       readers,
-      () => this.pause(timing.collectMs),
+      (ms) => this.pause(ms),
     );
     this.readerRequests = new ReaderRequests(readers, inboxDelivery, partitions, kinds);
+    this.sweeps = new PeriodicTask(clock, sweepMs, () => sessions.sweep());
+    this.heartbeats = new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats());
     kinds.known.onChange(() => sessions.resetAfterKindChange(kinds.known.now.registry));
   }
 
-  /** Starts the delivery, and the timers for progress messages and heartbeats. */
   start(): void {
-    const { sessions, inboxDelivery, clock } = this.ports;
-    const { heartbeatMs } = this.timing;
-    inboxDelivery.start();
-    this.tasks.push(new PeriodicTask(clock, sweepMs, () => sessions.sweep()));
-    if (heartbeatMs !== null)
-      this.tasks.push(new PeriodicTask(clock, heartbeatMs, () => inboxDelivery.sendHeartbeats()));
-    for (const task of this.tasks) task.start();
+    this.inboxDelivery.start();
+    if (!this.ports.usesTimers) return;
+    this.sweeps.start();
+    this.heartbeats.start();
   }
 
   /**
@@ -118,9 +97,10 @@ export class WatchService {
    * before the NATS connection closes.
    */
   stop(): void {
-    for (const task of this.tasks) void task.stop();
-    this.ports.sessions.stop();
-    this.ports.inboxDelivery.stop();
+    void this.sweeps.stop();
+    void this.heartbeats.stop();
+    this.sessions.stop();
+    this.inboxDelivery.stop();
   }
 
   /** Handles any request on a watch subject. */
@@ -144,7 +124,7 @@ export class WatchService {
         this.openInbox(namespace, scope, request, connection),
       );
     }
-    this.ports.inboxDelivery.close(scope, closing.close, closing.inbox);
+    this.inboxDelivery.close(scope, closing.close, closing.inbox);
     return { closed: closing.close };
   }
 
@@ -162,7 +142,7 @@ export class WatchService {
   ): Promise<Watcher> {
     return this.ports.kinds.withRefresh(async () => {
       requireValidName('namespace', namespace);
-      const start = parseWatchStart(from, this.ports.partitions.incarnation());
+      const start = parseWatchStart(from, this.partitions.incarnation());
       const parsed = parseWatchFilter(namespace, filter, this.ports.kinds.known);
       await this.prepare(parsed, start, consistency);
       return this.openSession(parsed, start, sink, watchDefaults);
@@ -171,17 +151,17 @@ export class WatchService {
 
   /** Returns a watch's current position, or null while its snapshot is being sent. */
   positionOf(watcher: Watcher): string | null {
-    return this.ports.sessions.positionOf(watcher);
+    return this.sessions.positionOf(watcher);
   }
 
   close(watcher: Watcher): void {
-    this.ports.sessions.close(watcher);
+    this.sessions.close(watcher);
   }
 
   /** Takes an answer from an instance of a read model. */
   private passAnswer(scope: string, request: object): object {
     const { answer: watchId, inbox, token, result } = parseWithSchema(modelAnswerSchema, request);
-    const model = this.ports.inboxDelivery.find(scope, watchId, inbox)?.model;
+    const model = this.inboxDelivery.find(scope, watchId, inbox)?.model;
     if (!model)
       throw new MetadError(
         'NOT_FOUND',
@@ -196,15 +176,14 @@ export class WatchService {
     namespace: string,
     { filter, without }: Readonly<Record<string, unknown>>,
   ): Promise<object> {
-    const { node, sessions, kinds } = this.ports;
-    const { pingDelayMsMax, stalePingDelayMs } = this.timing;
+    const { node, kinds } = this.ports;
     let isCurrent = false;
     try {
       const options = parseWatchFilterOptions({ without });
       const parsed =
         filter === undefined ? null : parseWatchFilter(namespace, filter, kinds.known, options);
-      if (parsed !== null) await sessions.refreshFreshness(parsed);
-      const staleMs = sessions.staleMsOf(parsed);
+      if (parsed !== null) await this.sessions.refreshFreshness(parsed);
+      const staleMs = this.sessions.staleMsOf(parsed);
       isCurrent = staleMs === null;
       return isCurrent ? { node } : { node, staleMs };
     } finally {
@@ -213,9 +192,8 @@ export class WatchService {
     }
   }
 
-  /** A pause of no length needs no timer, so that it also ends under the fake timers of a test. */
   private async pause(ms: number): Promise<void> {
-    if (ms > 0) await delay(this.ports.clock, ms);
+    if (this.ports.usesTimers) await delay(this.ports.clock, ms);
   }
 
   /** A watch that resumes takes no snapshot, and therefore needs no barrier and no leader. */
@@ -224,23 +202,17 @@ export class WatchService {
     from: WatchStartPosition,
     consistency: WatchConsistency,
   ): Promise<void> {
-    await this.ports.sessions.prepare(filter);
+    await this.sessions.prepare(filter);
     if (from !== 'snapshot' || consistency !== 'linearizable') return;
-    await this.ports.snapshotBarrier.wait(
-      partitionsForFilter(filter, this.ports.partitions),
-      filter,
-    );
+    await this.ports.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
   }
 
   /** Chooses between the log and a snapshot, for a request that accepts both. */
   private async chooseStart({ filter, from, consistency }: OpenWatch): Promise<WatchStartPosition> {
-    if (typeof from === 'string' || !this.ports.sessions.prefersSnapshot(filter, from)) return from;
+    if (typeof from === 'string' || !this.sessions.prefersSnapshot(filter, from)) return from;
     try {
       if (consistency === 'linearizable')
-        await this.ports.snapshotBarrier.wait(
-          partitionsForFilter(filter, this.ports.partitions),
-          filter,
-        );
+        await this.ports.snapshotBarrier.wait(partitionsForFilter(filter, this.partitions), filter);
       return 'snapshot';
     } catch (error) {
       // The log can be read without a leader.
@@ -259,7 +231,7 @@ export class WatchService {
     // The kind may have changed while the request waited for the partitions.
     const rejection = filter.findRejection();
     if (rejection !== null) throw rejection.error;
-    const watcher = this.ports.sessions.open(filter, from, sink);
+    const watcher = this.sessions.open(filter, from, sink);
     if (watchDefaults)
       watcher.defaultsHash = defaultsHashOf(filter.kind, this.ports.kinds.known.now.registry);
     return watcher;
@@ -271,9 +243,8 @@ export class WatchService {
     value: Readonly<Record<string, unknown>>,
     connection: string | null,
   ): Promise<object> {
-    const { node, sessions, inboxDelivery, inboxes, partitions, kinds, readers, models } =
-      this.ports;
-    const { heartbeatMs } = this.timing;
+    const { sessions, inboxDelivery, partitions, readers, models } = this;
+    const { node, usesTimers, inboxes, kinds } = this.ports;
     const incarnation = partitions.incarnation();
     const request = parseOpenWatchRequest(
       namespace,
@@ -317,7 +288,7 @@ export class WatchService {
     return {
       watchId,
       node,
-      ...(heartbeat && heartbeatMs !== null && { heartbeatMs }),
+      ...(heartbeat && usesTimers && { heartbeatMs }),
       ...(from !== request.from && { snapshot: true }),
       ...(position !== null && { position }),
       ...(staleMs !== null && { staleMs }),

@@ -1,11 +1,6 @@
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { asLogIndex, type LogIndex, type PartitionId } from '@metad/foundation';
-import {
-  PositionCompacted,
-  type BaseImage,
-  type HistoryPorts,
-  type RecordScope,
-} from '@metad/reads';
+import { PositionCompacted, type BaseImage, type WatchPorts, type RecordScope } from '@metad/reads';
 import type { PartitionStateMachine } from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
@@ -15,7 +10,7 @@ const nothing = (): void => undefined;
  * Supplies the entries and records of `MemoryMetad` to watches. Every partition is local and keeps all its
  * entries. New entries are not announced, because `MemoryWatchHandler` pushes them to the hub.
  */
-export function createMemoryEntrySource(state: MemoryPartitions): HistoryPorts['source'] {
+export function createMemoryEntrySource(state: MemoryPartitions): WatchPorts['source'] {
   /** A position before the horizon is valid if no event has followed it there. */
   const checkHorizon = async (partition: PartitionId, after: LogIndex): Promise<void> => {
     const horizon = state.machine(partition).horizon();

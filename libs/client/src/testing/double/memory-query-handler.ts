@@ -6,15 +6,17 @@ import {
   MetadError,
   parseLogPosition,
   type QueryReply,
+  type RecordBody,
 } from '@metad/contract';
 import {
+  encodeJson,
   resolveRequestName,
   resolveRequestNamespace,
   omitQueryZeroValues,
   readRequestBody,
   type ValidatedQueryRequest,
 } from '@metad/contract/requests';
-import { memoizeByObject, type PartitionId } from '@metad/foundation';
+import { memoizeByObject, parseJson, type PartitionId } from '@metad/foundation';
 import { compareFieldValues, queryNames } from '@metad/kinds';
 import {
   decodeCursor,
@@ -25,13 +27,12 @@ import {
   type ListQuery,
   type SingleRowSqlQuery,
 } from '@metad/kinds/queries';
-import { requireKindWithSecrets } from '@metad/kinds/rules';
+import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
 import {
   InMemoryRecordLookup,
   PageBuilder,
-  partitionsOfList,
   QueryService,
-  revealAnswer,
+  type ListedPartitions,
   type MemoryFreshness,
   type QueryAnswer,
   type RemoteLookups,
@@ -75,14 +76,13 @@ export class MemoryQueryHandler implements MemoryFreshness, TableQueries {
   }
 
   /** Answers a kind's lookup with the clear values of its secret fields. */
-  async reveal(
-    [namespace = '', kind = '']: readonly string[],
-    data: Uint8Array,
-  ): Promise<QueryReply> {
+  async reveal([namespace = '', kind = '']: readonly string[], data: Uint8Array): Promise<object> {
     const { now, keys } = this.state;
     const declaration = requireKindWithSecrets(now.registry, kind);
     const answer = await this.answer([namespace, queryNames(declaration).get], data);
-    return revealAnswer(answer, declaration, namespace, keys);
+    const reply = parseJson(encodeJson(answer)) as { readonly item: RecordBody };
+    const revealed = revealRecordData(declaration, namespace, reply.item.data, keys);
+    return { ...reply, item: { ...reply.item, data: revealed } };
   }
 
   async waitForMemory(partition: PartitionId, request: ValidatedQueryRequest): Promise<void> {
@@ -93,19 +93,21 @@ export class MemoryQueryHandler implements MemoryFreshness, TableQueries {
     throw notAnswered(name);
   }
 
-  async readList(query: ListQuery, request: ValidatedQueryRequest): Promise<QueryReply> {
+  async readList(
+    query: ListQuery,
+    request: ValidatedQueryRequest,
+    { partitions }: ListedPartitions,
+  ): Promise<QueryReply> {
     const { state } = this;
     const { namespace, params, limit = DEFAULT_API_LIMITS.pageItemsMax, cursor } = request;
     const list = this.listsOf(state.now).get(query.name);
     const isPast = params['from'] !== undefined || params['to'] !== undefined;
     if (list === undefined || isPast) throw notAnswered(isPast ? 'from and to' : query.name);
-    const { partitions } = partitionsOfList(query, request, state.map, state.partitions());
     this.requireConsistency(partitions, request);
     if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
     const hash = hashQueryForPageCursor(query.name, namespace, params);
     const order = resolveListOrder(query, params);
-    const after =
-      cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
+    const after = cursor === undefined ? null : decodeCursor(cursor, hash, order);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const records = (kind: string) =>
       partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);

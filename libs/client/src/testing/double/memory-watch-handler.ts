@@ -3,24 +3,11 @@ import { readRequestBody } from '@metad/contract/requests';
 import type { AppliedEntry } from '@metad/eventsourcing';
 import { partitionsForFilter } from '@metad/kinds/queries';
 import {
-  ErasureTracker,
-  InboxDelivery,
-  LocalRecordReader,
-  ModelInquiries,
-  PartitionProber,
   SnapshotBarrier,
-  WatchHub,
-  WatchMessageEncoder,
-  WatchRequestRouter,
-  WatchService,
-  WatchSessions,
-  type ErrorLogger,
-  type HistoryPorts,
-  type InboxConnection,
+  WatchEngine,
+  type WatchSessions,
   type NamespaceSlots,
 } from '@metad/reads';
-import { NamedReaders, RegisteredModels } from '@metad/state-machine';
-import { systemClock } from '../../wire/system-clock.js';
 import type { WireConnection } from '../../wire/wire-connection.js';
 import { createMemoryEntrySource } from './memory-entry-source.js';
 import type { MemoryPartitions } from './memory-partitions.js';
@@ -35,10 +22,7 @@ const UNLIMITED: NamespaceSlots = {
   release: () => undefined,
   isWanted: () => false,
 };
-const SLOTS = { watches: UNLIMITED, snapshots: UNLIMITED, replays: UNLIMITED };
-const NO_DELAYS = { heartbeatMs: null, collectMs: 0, pingDelayMsMax: 0, stalePingDelayMs: 0 };
-/** An unexpected error fails the test that has met it. */
-const LOGGER: ErrorLogger = { error: ({ err }) => void Promise.reject(err as Error) };
+const answerPrefix = 'acknowledge';
 
 /** The value of `Watcher.progressAt` that makes a progress message due. */
 const DUE = -Infinity;
@@ -48,81 +32,42 @@ const DUE = -Infinity;
  * entry is applied, and progress messages whenever a consumer would otherwise wait for one.
  */
 export class MemoryWatchHandler {
-  private readonly hub: WatchHub;
+  private readonly engine: WatchEngine;
   private readonly sessions: WatchSessions;
-  private readonly router: WatchRequestRouter;
   private isProgressScheduled = false;
 
   constructor(
     private readonly state: MemoryPartitions,
     connection: WireConnection,
   ) {
-    const { directory } = state;
-    const source = createMemoryEntrySource(state);
-    const records = new LocalRecordReader(source, directory, state);
-    const history: HistoryPorts = {
-      directory,
-      records,
-      source,
-      order: state.incarnationOrder,
+    this.engine = new WatchEngine({
+      node: 'memory',
+      usesTimers: false,
+      directory: state.directory,
+      kinds: { known: state, withRefresh: (work) => work() },
+      source: createMemoryEntrySource(state),
+      incarnationOrder: state.incarnationOrder,
+      snapshotBarrier: new SnapshotBarrier(
+        { reach: async () => undefined },
+        { listIndex: async (partition) => state.readIndex(partition) },
+        { isLocal: () => true, raiseHead: () => undefined },
+      ),
+      readerPorts: createMemoryReaderPorts(state),
+      connection,
+      inboxOptions: { subjectPrefix: 'metad.v1', answerPrefix, payloadBytesMax: () => Infinity },
+      inboxes: { isClientInbox: () => true, describeAllowed: () => '' },
+      slots: { watches: UNLIMITED, snapshots: UNLIMITED, replays: UNLIMITED },
       clock: state.lockClock,
+      // An unexpected error fails the test that has met it.
+      logger: { error: ({ err }) => void Promise.reject(err as Error) },
       readRemembered: async (partition) => state.machine(partition).erasures(),
-    };
-    const messages = new WatchMessageEncoder(records);
-    const erasures = new ErasureTracker(history);
-    this.hub = new WatchHub(source, records, messages, LOGGER);
-    const sessions = new WatchSessions(
-      this.hub,
-      source,
-      records,
-      records,
-      erasures,
-      messages,
-      SLOTS,
-      systemClock,
-      LOGGER,
-    );
-    const snapshotBarrier = new SnapshotBarrier(
-      { reach: async () => undefined },
-      { listIndex: async (partition) => state.readIndex(partition) },
-      { isLocal: () => true, raiseHead: () => undefined },
-    );
-    const options = {
-      subjectPrefix: 'metad.v1',
-      answerPrefix: 'acknowledge',
-      payloadBytesMax: () => Infinity,
-    };
-    const inboxDelivery = new InboxDelivery(
-      this.observeAcknowledgements(connection),
-      options,
-      sessions,
-    );
-    const readerPorts = createMemoryReaderPorts(state, ({ namespace, kind }) =>
-      sessions.countOfKind(namespace, kind),
-    );
-    const readers = new NamedReaders(readerPorts);
-    const service = new WatchService(
-      {
-        node: 'memory',
-        sessions,
-        inboxDelivery,
-        inboxes: { isClientInbox: () => true, describeAllowed: () => '' },
-        partitions: records,
-        kinds: { known: state, withRefresh: (work) => work() },
-        snapshotBarrier,
-        readers,
-        models: new RegisteredModels(readerPorts, readers),
-        clock: systemClock,
-      },
-      NO_DELAYS,
-    );
-    const prober = new PartitionProber(directory, state, snapshotBarrier);
-    this.sessions = sessions;
-    this.router = new WatchRequestRouter(service, new ModelInquiries(history), prober);
-    inboxDelivery.start();
+    });
+    this.sessions = this.engine.sessions;
+    this.engine.service.start();
+    connection.subscribe(`${answerPrefix}.>`, { callback: () => this.scheduleProgress() });
     state.onApplied((entry) => this.dispatch(entry));
     state.onAvailabilityChanged(() => {
-      for (const watcher of sessions.list()) watcher.progressAt = DUE;
+      for (const watcher of this.sessions.list()) watcher.progressAt = DUE;
       this.sendDueProgress();
     });
   }
@@ -137,14 +82,14 @@ export class MemoryWatchHandler {
       read: () => body,
       rejectRepeatedNames: () => undefined,
     };
-    const reply = await this.router.answer(request);
+    const reply = await this.engine.answer(request);
     this.scheduleProgress();
     return reply;
   }
 
   /** Ends all watches, and with them their timers. */
   close(): void {
-    this.sessions.stop();
+    this.engine.service.stop();
   }
 
   /**
@@ -153,7 +98,7 @@ export class MemoryWatchHandler {
    */
   private dispatch(entry: AppliedEntry): void {
     const counts = this.sessions.list().map((one) => [one, one.flushAndCount()] as const);
-    this.hub.dispatch(entry);
+    this.engine.hub.dispatch(entry);
     for (const [watcher, count] of counts) {
       const { filter } = watcher;
       if (watcher.flushAndCount() > count || filter.kind !== null) continue;
@@ -179,21 +124,6 @@ export class MemoryWatchHandler {
       if (watcher.progressAt === DUE && watcher.behind.size === 0)
         this.sessions.sendProgressAfter(watcher, null);
     }
-  }
-
-  private observeAcknowledgements(connection: WireConnection): InboxConnection {
-    return {
-      publish: (subject, payload, options) => connection.publish(subject, payload, options),
-      subscribe: (subject, { callback }) =>
-        connection.subscribe(subject, {
-          callback: (error, message) => {
-            callback(error, message);
-            this.scheduleProgress();
-          },
-        }),
-      status: () => connection.status(),
-      isClosed: () => connection.isClosed(),
-    };
   }
 }
 

@@ -24,8 +24,7 @@ export function prefersSnapshot(
   filter: WatchFilter,
   from: ClusterLogPosition,
   source: Pick<AllPartitionsEntrySource, 'head' | 'isReplayed'>,
-  partitions: WatchPartitionStatusSource,
-  records: Pick<WatchRecordSource, 'countRecords'>,
+  partitions: WatchPartitionStatusSource & Pick<WatchRecordSource, 'countRecords'>,
 ): boolean {
   const known = new Set<number>(partitions.partitions());
   if ([...from.indexes.keys()].some((partition) => !known.has(partition))) return false;
@@ -39,7 +38,7 @@ export function prefersSnapshot(
     missed += head - index;
     needsReplay ||= index < head && source.isReplayed(partition, asLogIndex(index));
   }
-  const counts = covered.flatMap((one) => records.countRecords(one, filter) ?? []);
+  const counts = covered.flatMap((one) => partitions.countRecords(one, filter) ?? []);
   const counted = counts.reduce((sum, count) => sum + count, 0);
   const total = counts.length === 0 ? recordsAssumed : (counted * covered.length) / counts.length;
   return snapshotCost + total < missed + (needsReplay ? replayCost : 0);

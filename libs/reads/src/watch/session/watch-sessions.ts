@@ -76,8 +76,7 @@ export class WatchSessions {
   constructor(
     private readonly hub: WatchHub,
     private readonly source: AllPartitionsEntrySource,
-    private readonly partitions: WatchPartitionStatusSource,
-    private readonly records: WatchRecordSource,
+    private readonly partitions: WatchPartitionStatusSource & WatchRecordSource,
     private readonly erasures: ErasureTracker,
     private readonly messages: WatchMessageEncoder,
     private readonly concurrencyLimits: WatchSlots,
@@ -122,7 +121,7 @@ export class WatchSessions {
 
   /** Returns true if a snapshot is the cheaper way to catch up from a position. Call `prepare` first. */
   prefersSnapshot(filter: WatchFilter, from: ClusterLogPosition): boolean {
-    return prefersSnapshot(filter, from, this.source, this.partitions, this.records);
+    return prefersSnapshot(filter, from, this.source, this.partitions);
   }
 
   /**
@@ -323,11 +322,11 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): Promise<void> {
-    const { hub, partitions, records, erasures, messages } = this;
+    const { hub, partitions, erasures, messages } = this;
     try {
       const send = from === 'base' ? sendWatchBase : sendWatchSnapshot;
       watcher.isInSnapshot = true;
-      await send(watcher, { partitions, records, erasures, messages }, (partition) =>
+      await send(watcher, { records: partitions, erasures, messages }, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
       );
       watcher.isInSnapshot = false;

@@ -22,8 +22,7 @@ const baseEnvelopeBytes = 64;
 const bytesPerCharMax = 3;
 
 interface SnapshotSources {
-  readonly partitions: WatchPartitionStatusSource;
-  readonly records: WatchRecordSource;
+  readonly records: WatchPartitionStatusSource & WatchRecordSource;
   readonly erasures: ErasureTracker;
   readonly messages: WatchMessageEncoder;
 }
@@ -35,7 +34,7 @@ interface SnapshotSources {
  */
 export async function sendWatchSnapshot(
   watcher: Watcher,
-  { partitions, records, messages }: SnapshotSources,
+  { records, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -45,7 +44,7 @@ export async function sendWatchSnapshot(
   const sender = new SnapshotSender(watcher, messages);
   const hasWantedId = ({ key }: Pick<StoredRecord, 'key'>): boolean =>
     filter.id === null || key === filter.id;
-  for (const partition of partitionsForFilter(filter, partitions)) {
+  for (const partition of partitionsForFilter(filter, records)) {
     const image = await records.capture(
       partition,
       filter.namespace,
@@ -88,7 +87,7 @@ export async function sendWatchSnapshot(
  */
 export async function sendWatchBase(
   watcher: Watcher,
-  { partitions, records, erasures, messages }: SnapshotSources,
+  { records, erasures, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -96,7 +95,7 @@ export async function sendWatchBase(
   const reached = new Map<PartitionId, number>();
   const horizons: BaseHorizon[] = [];
   const sender = new SnapshotSender(watcher, messages);
-  for (const partition of partitionsForFilter(filter, partitions)) {
+  for (const partition of partitionsForFilter(filter, records)) {
     const image = await records.captureBase(partition, scope);
     if (watcher.ended) return image?.close?.();
     const index = image?.index ?? 0;
