@@ -81,7 +81,7 @@ async function readChunks(
   const hash = hashQueryForPageCursor(query.name, request.namespace, request.params);
   const { cursor } = request;
   const order = resolveListOrder(query, request.params);
-  let last = cursor === undefined ? null : decodeCursor(cursor, hash, order);
+  let last = cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
   let after = last;
   let origin = cursor === undefined ? {} : cursorOrigin(cursor);
   if (last) history?.requireSameLog(columnsOf(order, last), origin);

@@ -129,9 +129,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
       data: Uint8Array,
       provedBy: string | null,
     ): object =>
-      isKeysRequest(data)
-        ? answerKeysRequest(this.partitions, names, data)
-        : decideCommand(this.partitions, names, data, provedBy, strictBatches);
+      this.watches.afterOpening(() =>
+        isKeysRequest(data)
+          ? answerKeysRequest(this.partitions, names, data)
+          : decideCommand(this.partitions, names, data, provedBy, strictBatches),
+      );
     this.serve(subjects.commands, (names, data) => answerCommand(names, data, null));
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
       answerCommand(names, data, formatIdentity('nats', user)),

@@ -70,6 +70,7 @@ export function decodeCursor(
   text: string,
   hash: string,
   { types, hasNulls }: { readonly types: readonly CursorKeyType[]; readonly hasNulls: boolean },
+  upgrade = (keys: readonly CursorKey[]): readonly CursorKey[] => keys,
 ): PageCursor['k'] {
   const cursor = parse(text);
   if (!cursor)
@@ -86,7 +87,7 @@ export function decodeCursor(
   if (keys.length !== types.length || !keys.every(fits)) {
     throw invalidCursor('is not a valid page cursor for this query');
   }
-  return keys;
+  return upgrade(keys);
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { StoredRecord, JsonRecordData } from '@metad/eventsourcing';
 import type { z } from 'zod';
 import type { EqualityList } from './equality-list.js';
-import type { CursorKeyType } from './page-cursor.js';
+import type { CursorKey, CursorKeyType } from './page-cursor.js';
 
 /** A result row from the PostgreSQL driver, keyed by column name. */
 export type SqlRow = Readonly<Record<string, unknown>>;
@@ -88,6 +88,8 @@ export interface ListQuery<P = never> {
   readonly columns: string;
   /** The columns by which the result is sorted and paged. Their combined values must be unique. */
   readonly order: readonly string[];
+  /** Converts the sort keys in a page cursor of an earlier release. Current keys are unchanged. */
+  readonly upgradeCursor?: (keys: readonly CursorKey[]) => readonly CursorKey[];
   /** Returns the field that a request sorts by before `order`, or null if there is none. */
   readonly sortField?: (params: P) => SortField | null;
   /** True to sort in descending order. */

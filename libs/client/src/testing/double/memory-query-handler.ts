@@ -107,7 +107,8 @@ export class MemoryQueryHandler implements MemoryFreshness, TableQueries {
     if (query.historyScope) requireKindWithHistory(query.historyScope(params as never));
     const hash = hashQueryForPageCursor(query.name, namespace, params);
     const order = resolveListOrder(query, params);
-    const after = cursor === undefined ? null : decodeCursor(cursor, hash, order);
+    const after =
+      cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const records = (kind: string) =>
       partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);

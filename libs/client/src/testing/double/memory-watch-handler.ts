@@ -34,6 +34,8 @@ const DUE = -Infinity;
 export class MemoryWatchHandler {
   private readonly engine: WatchEngine;
   private readonly sessions: WatchSessions;
+  /** Not null while other requests wait for the watches. */
+  private paused: Promise<void> | null = null;
   private isProgressScheduled = false;
 
   constructor(
@@ -74,8 +76,10 @@ export class MemoryWatchHandler {
 
   async answer(names: readonly string[], data: Uint8Array): Promise<object> {
     const body = readRequestBody(data, DEFAULT_API_LIMITS.requestBytesMax);
-    // A confirmation or a wait for readers needs a timer if it finds a watch that is catching up.
-    if (this.sessions.list().some(({ catchingUp }) => catchingUp)) await afterPendingPromises();
+    const isOpening = 'watchId' in body.value;
+    // A confirmation or a wait for readers would need a timer if it found a watch that is catching up.
+    if (isOpening || this.sessions.list().some(({ catchingUp }) => catchingUp)) this.pause();
+    if (!isOpening && this.paused) await this.paused;
     const request = {
       names,
       replySubject: '',
@@ -85,6 +89,11 @@ export class MemoryWatchHandler {
     const reply = await this.engine.answer(request);
     this.scheduleProgress();
     return reply;
+  }
+
+  /** Calls `work` once the watches that were requested earlier are open, so that a test need not wait for them. */
+  afterOpening<Result>(work: () => Result): Result | Promise<Result> {
+    return this.paused ? this.paused.then(work) : work();
   }
 
   /** Ends all watches, and with them their timers. */
@@ -108,6 +117,16 @@ export class MemoryWatchHandler {
     }
   }
 
+  /** A tick that is requested in a promise callback follows all callbacks that become ready meanwhile. */
+  private pause(): void {
+    this.paused ??= new Promise((resolve) =>
+      process.nextTick(() => {
+        this.paused = null;
+        resolve();
+      }),
+    );
+  }
+
   private scheduleProgress(): void {
     if (this.isProgressScheduled) return;
     this.isProgressScheduled = true;
@@ -126,7 +145,3 @@ export class MemoryWatchHandler {
     }
   }
 }
-
-/** A tick that is requested in a promise callback follows all callbacks that become ready meanwhile. */
-const afterPendingPromises = (): Promise<void> =>
-  new Promise((resolve) => process.nextTick(resolve));

@@ -67,6 +67,8 @@ export const buildCountByFieldQuery = (kinds: Kinds): QueryDefinition =>
           GROUP BY namespace, ${column}) c`,
         columns: 'namespace, value, count',
         order: ['namespace', 'value'],
+        // The cursors of release 0.2 hold the value without the prefix.
+        upgradeCursor: (keys) => keys.with(1, String(keys[1]).replace(/^[^=]/, '=$&')),
         filters: { kind: none, field: none, id: none, where: none, selector: none, awaits: none },
         toItem: ({ namespace, value, count }) => ({
           namespace,
