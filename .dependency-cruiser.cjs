@@ -8,8 +8,6 @@ const SPEC = '\\.spec\\.ts$';
 const LIBRARY_ENTRIES = [
   '^libs/[^/]+/src/((testing|rules|queries|projections|shards-and-routes|typescript|requests|node-report|status|typeorm)/)?index\\.ts$',
   '^libs/(metactl|setup|backup|terminal|settings|diagnosis)/src/',
-  // The node and the tools share the client's transport, which its package does not export.
-  '^libs/client/src/wire/',
 ];
 
 /** The folders of `src`, from the top layer down. */
@@ -35,10 +33,12 @@ const LIBRARY_LAYERS = [
   ['terminal'],
   ['settings', 'diagnosis'],
   ['client'],
+  ['reads'],
   ['state-machine'],
   ['kinds'],
   ['projection'],
   ['eventsourcing', 'raft'],
+  ['wire'],
   ['contract'],
   ['foundation'],
 ];
@@ -83,6 +83,13 @@ module.exports = {
       to: { path: lib('metactl') },
     },
     {
+      name: 'the-node-never-imports-the-client',
+      comment: 'Code that the node shares with the client belongs in a library below both.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: [SPEC, '/testing/'] },
+      to: { path: lib('client') },
+    },
+    {
       name: 'a-running-node-uses-no-tool',
       comment: 'Only the subcommands of `metad` in program.ts run the tools.',
       severity: 'error',
@@ -125,6 +132,14 @@ module.exports = {
       severity: 'error',
       from: { pathNot: 'node_modules' },
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+    },
+    {
+      name: 'no-cycles-of-types-in-the-client',
+      comment:
+        'A part of the client takes the roles that it uses (client-roles.ts), not its owner.',
+      severity: 'error',
+      from: { path: lib('client') },
+      to: { circular: true },
     },
     {
       name: 'foundation-imports-nothing',
@@ -180,6 +195,18 @@ module.exports = {
       to: { path: 'node_modules/@nestjs/' },
     },
     {
+      name: 'reads-see-ports-only',
+      comment: 'The test double runs this library, so it uses no Nest, NATS, log or table code.',
+      severity: 'error',
+      from: { path: lib('reads'), pathNot: SPEC },
+      to: {
+        path: [
+          'node_modules/(?!zod/)',
+          '^libs/(raft|projection|wire|kinds/src/(projections|typescript))/',
+        ],
+      },
+    },
+    {
       name: 'libs-never-import-src',
       comment: 'Libraries must not import application code.',
       severity: 'error',
@@ -193,7 +220,7 @@ module.exports = {
       severity: 'error',
       from: { path: lib('client'), pathNot: ['^libs/client/src/testing/', SPEC] },
       to: {
-        path: '^libs/(state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
+        path: '^libs/(reads|state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
       },
     },
     {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
-import { parseLogPosition } from '@metad/contract';
+import { parseLogPosition, WATCH_WINDOW } from '@metad/contract';
 import { eventually } from '../fixtures/eventually.js';
 
 /** The operations that `MemoryMetad` and a real cluster both offer. */
@@ -306,6 +306,40 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
       await way().trim();
       expect(await read({ kinds: ['site'], erasures: true, from })).toEqual(['erasure site a']);
       expect(await read({ from })).toEqual([]);
+    });
+
+    it('restarts a consumer that falls behind and is then passed by a trim', async () => {
+      const watch = metad.watch({ kind: 'site' }, { progress: true });
+      const messages = watch[Symbol.asyncIterator]();
+      await messages.next();
+      const names = Array.from({ length: WATCH_WINDOW.messagesMax + 50 }, (_, at) => `s${at}`);
+      await Promise.all(names.map((name) => put('Site', name)));
+      await way().trim();
+      const collector = new Collector(watch);
+      opened.push(collector);
+      await eventually('the watch has reloaded', () => collector.of('snapshot-end').length > 0);
+      expect(collector.of('restart')).toMatchObject([{ reason: 'POSITION_COMPACTED' }]);
+      expect(collector.of('snapshot')).toHaveLength(names.length);
+    });
+
+    it('rejects an option of the wrong type', async () => {
+      await expect(open({ from: 'snapshot', snapshotBatches: 'yes' })).rejects.toMatchObject({
+        code: 'INVALID_ARGUMENT',
+      });
+    });
+
+    it('fills a new default into a lookup, a list and a snapshot', async () => {
+      await way().applyKind(kindNamed('crate'));
+      await put('Crate', 'a');
+      await way().applyKind(kindNamed('crate', { size, depth: { type: 'integer', default: 3 } }));
+      const record = { data: { depth: 3 } };
+      await eventually(
+        'the lookup has the default',
+        async () => (await metad.query('GetCrate', { name: 'a' })).item.data.depth === 3,
+      );
+      expect((await metad.query('ListCrates', {})).items).toMatchObject([record]);
+      const snapshot = (await open({ from: 'snapshot' }, { kind: 'crate' })).of('snapshot');
+      expect(snapshot).toMatchObject([{ record }]);
     });
 
     it('presents the records of the base like those of events', async () => {

@@ -6,10 +6,10 @@ import {
   type NamedReaders,
   type RegisteredModels,
 } from '@metad/state-machine';
+import { systemClock } from '@metad/wire';
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
-import { systemClock } from '@metad/client/wire/system-clock.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
 import {
   ErasureTracker,

@@ -52,6 +52,24 @@ it.each([
   expect(caches[0].get('acme').data.cell).toBe('eu-2');
 });
 
+it('needs no timer for more writes than a watch can have in flight, and leaves none', async () => {
+  const tenants = client.kind(TenantKind);
+  const cache = tenants.cache({ reader: 'billing', maxStaleMs: 3_000 });
+  await cache.ready();
+  const ids = Array.from({ length: 1_000 }, (_, at) => `t${at}`);
+  await Promise.all(ids.map((tenantId) => tenants.put({ tenantId, cell: 'eu-1' })));
+  await tenants.waitForReaders();
+  expect(cache.size).toBe(ids.length);
+  await memory.close();
+  expect(jest.getTimerCount()).toBe(0);
+});
+
+it('gives a watch the write that directly follows its creation', async () => {
+  const watch = client.watch({ kind: 'tenant' });
+  await put('eu-1');
+  expect((await watch[Symbol.asyncIterator]().next()).value).toMatchObject({ id: 'acme' });
+});
+
 it('names a reader whose onChange has not ended, and a name without a reader', async () => {
   let end;
   const onChange = (): unknown => new Promise((resolve) => (end = resolve));

@@ -8,7 +8,7 @@ import {
   type WatchSessions,
   type NamespaceSlots,
 } from '@metad/reads';
-import type { WireConnection } from '../../wire/wire-connection.js';
+import type { WireConnection } from '@metad/wire';
 import { createMemoryEntrySource } from './memory-entry-source.js';
 import type { MemoryPartitions } from './memory-partitions.js';
 import { createMemoryReaderPorts } from './memory-reader-ports.js';

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { memoizeByObject } from '@metad/foundation';
+import { memoizeByObject, SerialQueue } from '@metad/foundation';
 import { CascadeSweeper, type PartitionStateMachine } from '@metad/state-machine';
 import type { MemoryPartitions } from './memory-partitions.js';
 
@@ -19,11 +19,11 @@ export function runCascades(partitions: MemoryPartitions): void {
       (machine: PartitionStateMachine) => new CascadeSweeper(ports, partition, machine),
     );
     let isQueued = false;
-    let latest = Promise.resolve();
+    const sweeps = new SerialQueue();
     partitions.onApplied(() => {
       if (isQueued || !partitions.machine(partition).records.cascades.hasParents) return;
       isQueued = true;
-      latest = latest.then(async () => {
+      void sweeps.run(async () => {
         isQueued = false;
         const sweeper = sweeperOf(partitions.machine(partition));
         sweeper.skipBackoff();
