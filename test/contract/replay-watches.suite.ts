@@ -337,7 +337,7 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
         'the lookup has the default',
         async () => (await metad.query('GetCrate', { name: 'a' })).item.data.depth === 3,
       );
-      expect((await metad.query('ListCrates', {})).items).toMatchObject([record]);
+      expect((await metad.query('ListCrates', { depth: 3 })).items).toMatchObject([record]);
       const snapshot = (await open({ from: 'snapshot' }, { kind: 'crate' })).of('snapshot');
       expect(snapshot).toMatchObject([{ record }]);
     });

@@ -27,7 +27,7 @@ import {
   type ListQuery,
   type SingleRowSqlQuery,
 } from '@metad/kinds/queries';
-import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
+import { requireKindWithSecrets, revealRecordData, withFieldDefaults } from '@metad/kinds/rules';
 import {
   InMemoryRecordLookup,
   PageBuilder,
@@ -111,7 +111,9 @@ export class MemoryQueryHandler implements MemoryFreshness, TableQueries {
       cursor === undefined ? null : decodeCursor(cursor, hash, order, query.upgradeCursor);
     const spanned = namespace === ALL_NAMESPACES ? null : namespace;
     const records = (kind: string) =>
-      partitions.flatMap((one) => [...state.machine(one).records.records(kind, spanned)]);
+      partitions
+        .flatMap((one) => [...state.machine(one).records.records(kind, spanned)])
+        .map((record) => withFieldDefaults(record, state.now.registry));
     const sign = order.isDescending ? -1 : 1;
     const rows = list(records, params, query)
       .filter(({ item }) => spanned === null || item['namespace'] === spanned)
