@@ -13,9 +13,7 @@ const [one, two] = [asPartitionId(1), asPartitionId(2)];
 
 /** Creates the watch components of a node over that node's entry source. */
 function serveWatches(cluster: PlacedLog, { source }: PlacedNode) {
-  const log = Object.assign(new FakeWatchLog(cluster.log.partitions.length), {
-    capture: source.currentRecords.bind(source),
-  });
+  const log = new FakeWatchLog(cluster.log.partitions.length);
   const node = new WatchTestNode(log, {}, {}, source);
   const open = async (from: string, filter = {}) => {
     await cluster.finish(node.sessions.prepare(parseWatchFilter('prod', filter, node.kinds)));

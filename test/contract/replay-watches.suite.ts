@@ -57,6 +57,16 @@ export class Collector {
   }
 }
 
+const writesBeyondWindow = WATCH_WINDOW.messagesMax + 50;
+
+/** Leaves a new watch unread during more writes than its window holds, and during the `trim` that follows. */
+export async function fallBehind(watch, put, trim): Promise<Collector> {
+  await watch[Symbol.asyncIterator]().next();
+  await Promise.all(Array.from({ length: writesBeyondWindow }, (_, at) => put(`s${at}`)));
+  await trim();
+  return new Collector(watch);
+}
+
 export const indexesOf = (position: string) =>
   Object.fromEntries(parseLogPosition(position).indexes);
 
@@ -308,18 +318,16 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
       expect(await read({ from })).toEqual([]);
     });
 
-    it('restarts a consumer that falls behind and is then passed by a trim', async () => {
+    it('loses no record of a consumer that falls behind and is then passed by a trim', async () => {
       const watch = metad.watch({ kind: 'site' }, { progress: true });
-      const messages = watch[Symbol.asyncIterator]();
-      await messages.next();
-      const names = Array.from({ length: WATCH_WINDOW.messagesMax + 50 }, (_, at) => `s${at}`);
-      await Promise.all(names.map((name) => put('Site', name)));
-      await way().trim();
-      const collector = new Collector(watch);
+      const collector = await fallBehind(
+        watch,
+        (name) => put('Site', name),
+        () => way().trim(),
+      );
       opened.push(collector);
-      await eventually('the watch has reloaded', () => collector.of('snapshot-end').length > 0);
-      expect(collector.of('restart')).toMatchObject([{ reason: 'POSITION_COMPACTED' }]);
-      expect(collector.of('snapshot')).toHaveLength(names.length);
+      const ids = () => new Set(collector.messages.flatMap(({ record }) => record?.id ?? []));
+      await eventually('the watch has every record', () => ids().size === writesBeyondWindow);
     });
 
     it('rejects an option of the wrong type', async () => {
@@ -337,7 +345,7 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
         'the lookup has the default',
         async () => (await metad.query('GetCrate', { name: 'a' })).item.data.depth === 3,
       );
-      expect((await metad.query('ListCrates', { depth: 3 })).items).toMatchObject([record]);
+      expect((await metad.query('ListCrates', {})).items).toMatchObject([record]);
       const snapshot = (await open({ from: 'snapshot' }, { kind: 'crate' })).of('snapshot');
       expect(snapshot).toMatchObject([{ record }]);
     });

@@ -1,7 +1,13 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryMetad } from '@metad/client/testing';
 import { eventually } from '../fixtures/eventually.js';
-import { Collector, describeReplayWatches, kindNamed, KINDS } from './replay-watches.suite.js';
+import {
+  Collector,
+  describeReplayWatches,
+  fallBehind,
+  kindNamed,
+  KINDS,
+} from './replay-watches.suite.js';
 
 const shared = new MemoryMetad({ kinds: KINDS, partitions: 3, gathered: 'none' });
 let client;
@@ -39,6 +45,12 @@ describe('MemoryMetad', () => {
     const replay = ['snapshot-end', 'put site a'];
     expect(await base.lines()).toEqual([...replay, restart, ...replay]);
     expect(base.of('snapshot-end')[1].horizons).toEqual([]);
+  });
+
+  it('queues nothing for a slow consumer, which a trim therefore restarts', async () => {
+    const watch = await fallBehind(metad.watch({}, { progress: true }), put, () => memory.trim());
+    await eventually('the watch has reloaded', () => watch.of('snapshot-end').length > 0);
+    expect(watch.of('restart')).toMatchObject([{ reason: 'POSITION_COMPACTED' }]);
   });
 
   it('restores the records, horizons and kinds of a backup, and keeps versions rising', async () => {

@@ -49,8 +49,8 @@ export { WatchHub } from './watch/channel/watch-hub.js';
 export { connectionTokenOf, ConnectionWindows } from './watch/connection-windows.js';
 export { EncodedChange } from './watch/encoded-change.js';
 export { ErasureTracker } from './watch/erasure-tracker.js';
-export { InboxDelivery, type InboxConnection, type InboxOptions } from './watch/inbox-delivery.js';
-export { LocalRecordReader, type BaseImage } from './watch/local-record-reader.js';
+export { InboxDelivery } from './watch/inbox-delivery.js';
+export { LocalRecordReader } from './watch/local-record-reader.js';
 export { PartitionProber } from './watch/partition-prober.js';
 export { connectionBytesMax, ConnectionWindow } from './watch/session/connection-window.js';
 export {
@@ -66,9 +66,13 @@ export { WatchMessageEncoder } from './watch/watch-message-encoder.js';
 export type {
   WatchPartitionStatusSource,
   WatchRecordSource,
+  BaseImage,
+  WatchedLog,
   WatchReaderPort,
   WatchPorts,
   WatchSink,
+  InboxConnection,
+  InboxOptions,
   NamespaceSlots,
 } from './watch/watch-ports.js';
 export {

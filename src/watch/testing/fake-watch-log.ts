@@ -9,12 +9,12 @@ import {
 } from '@metad/state-machine';
 import {
   PositionCompacted,
-  type AllPartitionsEntrySource,
   type AppliedLogEntrySource,
   type LogReader,
   type RecordScope,
   type WatchPartitionStatusSource,
   type WatchRecordSource,
+  type WatchedLog,
 } from '@metad/reads';
 import { Replayer } from '../../events/replayer.js';
 import type { LogReplayDependencies } from '../../events/replay-ports.js';
@@ -37,7 +37,7 @@ interface TestChange {
 export class FakeWatchLog
   implements
     Omit<AppliedLogEntrySource, 'checkHorizon'>,
-    AllPartitionsEntrySource,
+    WatchedLog,
     WatchPartitionStatusSource,
     WatchRecordSource
 {
@@ -220,11 +220,11 @@ export class FakeWatchLog
     listener();
   }
 
-  async capture(
+  async currentRecords(
     partition: PartitionId,
     namespace: string | null,
     kind: RecordScope['kind'],
-  ): ReturnType<WatchRecordSource['capture']> {
+  ): ReturnType<WatchedLog['currentRecords']> {
     const records = [...this.stored.values()].filter(
       (record) =>
         record.partition === partition &&
@@ -241,10 +241,10 @@ export class FakeWatchLog
   }
 
   /** The base is the index up to which `compact` has removed the entries. */
-  async captureBase(
+  async atOldestSnapshot(
     partition: PartitionId,
     { namespace }: RecordScope,
-  ): ReturnType<WatchRecordSource['captureBase']> {
+  ): ReturnType<WatchedLog['atOldestSnapshot']> {
     const removed = this.logs.get(partition)?.slice(0, this.compacted.get(partition) ?? 0) ?? [];
     const last = removed.at(-1);
     if (last === undefined) return null;

@@ -20,7 +20,7 @@ import {
   parseWatchStart,
   InboxDelivery,
   WatchService,
-  type AllPartitionsEntrySource,
+  type WatchedLog,
   type WatchSessionLimits,
   type Watcher,
   type WatchSink,
@@ -89,7 +89,7 @@ export class WatchTestNode {
     readonly log: FakeWatchLog,
     limits: Partial<WatchSessionLimits> = {},
     quota: Partial<NamespaceQuota> = {},
-    source: AllPartitionsEntrySource = log,
+    source: WatchedLog = log,
   ) {
     const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
     const concurrencyLimits = new WatchConcurrencyLimits(

@@ -3,7 +3,7 @@ import { invalidFieldError } from '@metad/contract';
 import { z } from 'zod';
 import { ConnectionWindows } from './connection-windows.js';
 import type { WatchSessions } from './session/watch-sessions.js';
-import type { WatchSink } from './watch-ports.js';
+import type { InboxConnection, InboxOptions, WatchSink } from './watch-ports.js';
 import type { OpenWatch } from './watch-request.js';
 import type { Watcher } from './session/watcher.js';
 
@@ -19,32 +19,6 @@ const batchBytesMax = 96 * 1024;
 const changeBatchBytesMax = 32 * 1024;
 
 const HEARTBEAT = Buffer.from('{"event":"heartbeat"}');
-
-interface InboxMessage {
-  readonly subject: string;
-  readonly data: Uint8Array;
-  readonly headers?: { readonly code: number } | undefined;
-}
-
-/** The part of a connection to the broker that the delivery uses. */
-export interface InboxConnection {
-  publish(subject: string, payload: Uint8Array | string, options?: { reply: string }): void;
-  subscribe(
-    subject: string,
-    options: { callback: (error: Error | null, message: InboxMessage) => void },
-  ): { unsubscribe(): void };
-  status(): AsyncIterable<{ readonly type: string }>;
-  isClosed(): boolean;
-  isDraining?(): boolean;
-}
-
-export interface InboxOptions {
-  /** The prefix of the cluster's subjects. */
-  readonly subjectPrefix: string;
-  /** The prefix of the subjects on which this node alone receives acknowledgements. */
-  readonly answerPrefix: string;
-  payloadBytesMax(): number;
-}
 
 type DeliveryRequest = Pick<
   OpenWatch,

@@ -16,7 +16,7 @@ describe('a record that is older than a field of its kind', () => {
       written: { ...written, fields: { labels: { type: 'labels' } } },
     });
     const [record] = [...log.machine.records.records('pool')] as [StoredRecord];
-    const records = new LocalRecordReader(undefined as never, undefined as never, {
+    const records = new LocalRecordReader(undefined as never, {
       now: log.machine.kinds,
     });
     const shown = { data: { pool: 'a', labels: {} } };
@@ -32,7 +32,7 @@ describe('a record that is read as stored JSON', () => {
     const log = new StateMachineHarness(BUILT_IN_KINDS);
     log.send('PlaceTenant', { tenantId: 'acme', cell: 'eu', labels: { city: 'Zürich "1"' } });
     const kinds = { now: log.machine.kinds };
-    const records = new LocalRecordReader(undefined as never, undefined as never, kinds);
+    const records = new LocalRecordReader(undefined as never, kinds);
     const [record] = [...log.machine.records.records('tenant')] as [StoredRecord];
     const [unparsed] = log.machine.records.imageOf('tenant', null).unparsedRecords();
     const texts = [{}, { cell: 'eu' }, { cell: 'us' }, { kind: 'resource' }].map((filter) =>

@@ -1,7 +1,6 @@
 import type { KindDefaults } from '@metad/contract';
 import type { JsonRecordData, StoredRecord } from '@metad/eventsourcing';
 import { parseJson, type PartitionId } from '@metad/foundation';
-import type { PartitionImage, RecordScope } from '../entries/event-source.js';
 import { recordToJson, unparsedRecordToJson, type UnparsedRecord } from '@metad/state-machine';
 import {
   describeDefaults,
@@ -18,32 +17,13 @@ export interface EncodedEventRecord {
   readonly computed?: JsonRecordData | undefined;
 }
 
-/** Supplies the records of a partition. A null `namespace` or `kind` selects all. */
-export interface RecordImageSource {
-  currentRecords(
-    partition: PartitionId,
-    namespace: string | null,
-    kind: RecordScope['kind'],
-  ): Promise<CurrentImage>;
-  atOldestSnapshot(partition: PartitionId, scope: RecordScope): Promise<BaseImage | null>;
-  countRecords(
-    partition: PartitionId,
-    namespace: string | null,
-    kind: string | null,
-  ): number | null;
-}
-
-type CurrentImage = Pick<PartitionImage, 'index' | 'records' | 'unparsedRecords'>;
-export type BaseImage = Pick<PartitionImage, 'index' | 'time' | 'records' | 'close'>;
-
-/** Gives watches read access to the cluster's partitions and records. */
+/** Gives watches the cluster's partitions, and encodes its records. */
 export class LocalRecordReader {
   /** Returns a current record as JSON, in the form that clients receive. */
   readonly bodyText = (record: StoredRecord): string =>
     recordToJson(withFieldDefaults(record, this.kinds.now.registry));
 
   constructor(
-    private readonly source: RecordImageSource,
     private readonly directory: ClusterDirectory,
     private readonly kinds: Pick<ClusterKinds, 'now' | 'presented'>,
   ) {}
@@ -105,27 +85,5 @@ export class LocalRecordReader {
    */
   onChange(listener: () => void): void {
     this.directory.onChange(listener);
-  }
-
-  /**
-   * Returns a snapshot of a partition's current records, which later changes do not affect. A null
-   * `namespace` or `kind` selects all.
-   */
-  capture(
-    partition: PartitionId,
-    namespace: string | null,
-    kind: RecordScope['kind'],
-  ): Promise<CurrentImage> {
-    return this.source.currentRecords(partition, namespace, kind);
-  }
-
-  /** Returns the records at a partition's base, or null if its log has every entry. */
-  captureBase(partition: PartitionId, scope: RecordScope): Promise<BaseImage | null> {
-    return this.source.atOldestSnapshot(partition, scope);
-  }
-
-  /** Counts the records that a snapshot would examine. Returns null unless the partition is local. */
-  countRecords(partition: PartitionId, { namespace, kind }: WatchFilter): number | null {
-    return this.source.countRecords(partition, namespace, kind);
   }
 }

@@ -27,7 +27,7 @@ export class WatchEngine {
 
   constructor(private readonly ports: WatchPorts) {
     const { directory, source, kinds, snapshotBarrier, slots, clock, logger } = ports;
-    const records = (this.records = new LocalRecordReader(source, directory, kinds.known));
+    const records = (this.records = new LocalRecordReader(directory, kinds.known));
     const messages = (this.messages = new WatchMessageEncoder(records));
     const erasures = (this.erasures = new ErasureTracker(ports, records));
     this.hub = new WatchHub(source, records, messages, logger);

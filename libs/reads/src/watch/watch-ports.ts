@@ -2,10 +2,14 @@ import type { RequestBody } from '@metad/contract/requests';
 import type { Clock, PartitionId } from '@metad/foundation';
 import type { IncarnationOrder, ReaderPorts, RememberedErasures } from '@metad/state-machine';
 import type { ClusterDirectory, ClusterKinds } from '../cluster-ports.js';
-import type { AllPartitionsEntrySource, RetentionHorizon } from '../entries/event-source.js';
-import type { LocalRecordReader, RecordImageSource } from './local-record-reader.js';
+import type {
+  AllPartitionsEntrySource,
+  PartitionImage,
+  RecordScope,
+  RetentionHorizon,
+} from '../entries/event-source.js';
+import type { LocalRecordReader } from './local-record-reader.js';
 import type { ConnectionWindow } from './session/connection-window.js';
-import type { InboxConnection, InboxOptions } from './inbox-delivery.js';
 import type { SnapshotBarrier } from './snapshot-barrier.js';
 import type { InboxPolicy } from './watch-request.js';
 
@@ -16,14 +20,28 @@ export type WatchPartitionStatusSource = Pick<
 >;
 export type WatchRecordSource = Pick<
   LocalRecordReader,
-  | 'capture'
-  | 'captureBase'
-  | 'countRecords'
-  | 'bodyText'
-  | 'matchingBodyText'
-  | 'encodeEventRecord'
-  | 'describeDefaults'
+  'bodyText' | 'matchingBodyText' | 'encodeEventRecord' | 'describeDefaults'
 >;
+
+export type BaseImage = Pick<PartitionImage, 'index' | 'time' | 'records' | 'close'>;
+
+/** Supplies the entries and the records of every partition. A null `namespace` or `kind` selects all. */
+export interface WatchedLog extends AllPartitionsEntrySource {
+  /** Returns a partition's current records, which later changes do not affect. */
+  currentRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: RecordScope['kind'],
+  ): Promise<Pick<PartitionImage, 'index' | 'records' | 'unparsedRecords'>>;
+  /** Returns the records at a partition's base, or null if its log has every entry. */
+  atOldestSnapshot(partition: PartitionId, scope: RecordScope): Promise<BaseImage | null>;
+  /** Returns null unless the partition is local. */
+  countRecords(
+    partition: PartitionId,
+    namespace: string | null,
+    kind: string | null,
+  ): number | null;
+}
 
 /** The ports of named readers that `WatchEngine` itself implements. */
 export type WatchReaderPort = 'countWatches' | 'fetchHeads' | 'readPosition';
@@ -39,8 +57,7 @@ export interface WatchPorts {
     /** Repeats `work` if it has failed because this node has not learned of a kind yet. */
     withRefresh<Result>(work: () => Promise<Result>): Promise<Result>;
   };
-  readonly source: AllPartitionsEntrySource &
-    RecordImageSource & { horizon(partition: PartitionId): RetentionHorizon };
+  readonly source: WatchedLog & { horizon(partition: PartitionId): RetentionHorizon };
   readonly incarnationOrder: IncarnationOrder;
   readonly snapshotBarrier: Pick<SnapshotBarrier, 'wait' | 'findUnavailable'>;
   readonly readerPorts: Omit<ReaderPorts, WatchReaderPort>;
@@ -70,6 +87,32 @@ export interface WatchSink {
   send(message: Uint8Array, mark: number | null): void;
   /** Closes the destination after the watch's last message has been sent. */
   close(): void;
+}
+
+interface InboxMessage {
+  readonly subject: string;
+  readonly data: Uint8Array;
+  readonly headers?: { readonly code: number } | undefined;
+}
+
+/** The part of a connection to the broker that the delivery uses. */
+export interface InboxConnection {
+  publish(subject: string, payload: Uint8Array | string, options?: { reply: string }): void;
+  subscribe(
+    subject: string,
+    options: { callback: (error: Error | null, message: InboxMessage) => void },
+  ): { unsubscribe(): void };
+  status(): AsyncIterable<{ readonly type: string }>;
+  isClosed(): boolean;
+  isDraining?(): boolean;
+}
+
+export interface InboxOptions {
+  /** The prefix of the cluster's subjects. */
+  readonly subjectPrefix: string;
+  /** The prefix of the subjects on which this node alone receives acknowledgements. */
+  readonly answerPrefix: string;
+  payloadBytesMax(): number;
 }
 
 /** A request on a watch subject. */

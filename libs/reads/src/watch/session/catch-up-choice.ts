@@ -1,8 +1,7 @@
 import type { ClusterLogPosition } from '@metad/contract';
 import { asLogIndex } from '@metad/foundation';
 import { partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
-import type { AllPartitionsEntrySource } from '../../entries/event-source.js';
-import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
+import type { WatchedLog, WatchPartitionStatusSource } from '../watch-ports.js';
 import { watchStartIndex } from '../watch-request.js';
 
 // The unit of the costs is one log entry or one record.
@@ -23,8 +22,8 @@ const recordsAssumed = 5_000;
 export function prefersSnapshot(
   filter: WatchFilter,
   from: ClusterLogPosition,
-  source: Pick<AllPartitionsEntrySource, 'head' | 'isReplayed'>,
-  partitions: WatchPartitionStatusSource & Pick<WatchRecordSource, 'countRecords'>,
+  source: Pick<WatchedLog, 'head' | 'isReplayed' | 'countRecords'>,
+  partitions: WatchPartitionStatusSource,
 ): boolean {
   const known = new Set<number>(partitions.partitions());
   if ([...from.indexes.keys()].some((partition) => !known.has(partition))) return false;
@@ -38,7 +37,8 @@ export function prefersSnapshot(
     missed += head - index;
     needsReplay ||= index < head && source.isReplayed(partition, asLogIndex(index));
   }
-  const counts = covered.flatMap((one) => partitions.countRecords(one, filter) ?? []);
+  const { namespace, kind } = filter;
+  const counts = covered.flatMap((one) => source.countRecords(one, namespace, kind) ?? []);
   const counted = counts.reduce((sum, count) => sum + count, 0);
   const total = counts.length === 0 ? recordsAssumed : (counted * covered.length) / counts.length;
   return snapshotCost + total < missed + (needsReplay ? replayCost : 0);

@@ -1,6 +1,6 @@
 import type { Clock, PartitionId } from '@metad/foundation';
 import { MetadError, validateStartPosition, type ClusterLogPosition } from '@metad/contract';
-import { PositionCompacted, type AllPartitionsEntrySource } from '../../entries/event-source.js';
+import { PositionCompacted } from '../../entries/event-source.js';
 import { prefersSnapshot } from './catch-up-choice.js';
 import { CatchUpReader } from './catch-up-reader.js';
 import {
@@ -21,6 +21,7 @@ import type {
 } from '../watch-message-encoder.js';
 import type {
   ErrorLogger,
+  WatchedLog,
   WatchPartitionStatusSource,
   WatchRecordSource,
   WatchSink,
@@ -75,7 +76,7 @@ export class WatchSessions {
 
   constructor(
     private readonly hub: WatchHub,
-    private readonly source: AllPartitionsEntrySource,
+    private readonly source: WatchedLog,
     private readonly partitions: WatchPartitionStatusSource & WatchRecordSource,
     private readonly erasures: ErasureTracker,
     private readonly messages: WatchMessageEncoder,
@@ -322,11 +323,11 @@ export class WatchSessions {
   }
 
   private async beginWithSnapshot(watcher: Watcher, from: 'snapshot' | 'base'): Promise<void> {
-    const { hub, partitions, erasures, messages } = this;
+    const { hub, source, partitions, erasures, messages } = this;
     try {
       const send = from === 'base' ? sendWatchBase : sendWatchSnapshot;
       watcher.isInSnapshot = true;
-      await send(watcher, { records: partitions, erasures, messages }, (partition) =>
+      await send(watcher, { source, records: partitions, erasures, messages }, (partition) =>
         this.catchUp.keepMissed(watcher, partition),
       );
       watcher.isInSnapshot = false;

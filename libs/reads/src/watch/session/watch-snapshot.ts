@@ -3,7 +3,7 @@ import type { LogIndex, PartitionId } from '@metad/foundation';
 import { partitionsForFilter, recordMatchesFilter } from '@metad/kinds/queries';
 import type { ErasureTracker } from '../erasure-tracker.js';
 import type { BaseHorizon, WatchMessageEncoder } from '../watch-message-encoder.js';
-import type { WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
+import type { WatchedLog, WatchPartitionStatusSource, WatchRecordSource } from '../watch-ports.js';
 import type { Watcher } from './watcher.js';
 
 /**
@@ -22,6 +22,7 @@ const baseEnvelopeBytes = 64;
 const bytesPerCharMax = 3;
 
 interface SnapshotSources {
+  readonly source: WatchedLog;
   readonly records: WatchPartitionStatusSource & WatchRecordSource;
   readonly erasures: ErasureTracker;
   readonly messages: WatchMessageEncoder;
@@ -34,7 +35,7 @@ interface SnapshotSources {
  */
 export async function sendWatchSnapshot(
   watcher: Watcher,
-  { records, messages }: SnapshotSources,
+  { source, records, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -45,7 +46,7 @@ export async function sendWatchSnapshot(
   const hasWantedId = ({ key }: Pick<StoredRecord, 'key'>): boolean =>
     filter.id === null || key === filter.id;
   for (const partition of partitionsForFilter(filter, records)) {
-    const image = await records.capture(
+    const image = await source.currentRecords(
       partition,
       filter.namespace,
       filter.listedKinds ?? filter.kind,
@@ -87,7 +88,7 @@ export async function sendWatchSnapshot(
  */
 export async function sendWatchBase(
   watcher: Watcher,
-  { records, erasures, messages }: SnapshotSources,
+  { source, records, erasures, messages }: SnapshotSources,
   onCaptured: (partition: PartitionId) => void,
 ): Promise<void> {
   const { filter } = watcher;
@@ -96,7 +97,7 @@ export async function sendWatchBase(
   const horizons: BaseHorizon[] = [];
   const sender = new SnapshotSender(watcher, messages);
   for (const partition of partitionsForFilter(filter, records)) {
-    const image = await records.captureBase(partition, scope);
+    const image = await source.atOldestSnapshot(partition, scope);
     if (watcher.ended) return image?.close?.();
     const index = image?.index ?? 0;
     watcher.behind.set(partition, { cursor: index, previous: index });
