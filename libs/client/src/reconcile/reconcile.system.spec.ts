@@ -59,7 +59,7 @@ class Worker {
       subscribe(subject, {
         callback: (error, message) => {
           const deliver = () => callback(error, message);
-          const isChange = Buffer.from(message.data).includes('"event":"change"');
+          const isChange = /"event":"change(-batch)?"/.test(Buffer.from(message.data).toString());
           if (isChange && this.heldChanges) this.heldChanges.push(deliver);
           else deliver();
         },
