@@ -33,6 +33,7 @@ const LIBRARY_LAYERS = [
   ['terminal'],
   ['settings', 'diagnosis'],
   ['client'],
+  ['reads'],
   ['state-machine'],
   ['kinds'],
   ['projection'],
@@ -194,6 +195,18 @@ module.exports = {
       to: { path: 'node_modules/@nestjs/' },
     },
     {
+      name: 'reads-see-ports-only',
+      comment: 'The test double runs this library, so it uses no Nest, NATS, log or table code.',
+      severity: 'error',
+      from: { path: lib('reads'), pathNot: SPEC },
+      to: {
+        path: [
+          'node_modules/(?!zod/)',
+          '^libs/(raft|projection|wire|kinds/src/(projections|typescript))/',
+        ],
+      },
+    },
+    {
       name: 'libs-never-import-src',
       comment: 'Libraries must not import application code.',
       severity: 'error',
@@ -207,7 +220,7 @@ module.exports = {
       severity: 'error',
       from: { path: lib('client'), pathNot: ['^libs/client/src/testing/', SPEC] },
       to: {
-        path: '^libs/(state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
+        path: '^libs/(reads|state-machine|eventsourcing|contract/src/requests|kinds/src/(rules|queries))/',
       },
     },
     {

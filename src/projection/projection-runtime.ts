@@ -11,7 +11,7 @@ import {
   type PgDatabase,
   type ProjectionVersion,
 } from '@metad/projection';
-import { PositionCompacted } from '../events/event-source.js';
+import { PositionCompacted } from '@metad/reads';
 import { HistoryRetention } from './history/history-retention.js';
 import { ProjectionJobRunner } from './jobs/projection-job-runner.js';
 import { KindTableSynchronizer } from './kind-table-synchronizer.js';

@@ -5,18 +5,15 @@ import { assigned, placed } from '../../test/fixtures/projection/applied-log.js'
 import { PlacedLog, type PlacedNode } from '../../test/fixtures/projection/placed-log.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
 import { ReadEventsQuery } from '../query/queries.js';
-import { SnapshotBarrier } from './snapshot-barrier.js';
+import { SnapshotBarrier, WatchConfirmer } from '@metad/reads';
 import { FakeWatchLog } from './testing/fake-watch-log.js';
 import { WatchTestNode, type TestWatchConsumer } from './testing/watched-node.js';
-import { WatchConfirmer } from './watch-confirmer.js';
 
 const [one, two] = [asPartitionId(1), asPartitionId(2)];
 
 /** Creates the watch components of a node over that node's entry source. */
 function serveWatches(cluster: PlacedLog, { source }: PlacedNode) {
-  const log = Object.assign(new FakeWatchLog(cluster.log.partitions.length), {
-    capture: source.currentRecords.bind(source),
-  });
+  const log = new FakeWatchLog(cluster.log.partitions.length);
   const node = new WatchTestNode(log, {}, {}, source);
   const open = async (from: string, filter = {}) => {
     await cluster.finish(node.sessions.prepare(parseWatchFilter('prod', filter, node.kinds)));

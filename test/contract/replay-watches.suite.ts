@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
-import { parseLogPosition } from '@metad/contract';
+import { parseLogPosition, WATCH_WINDOW } from '@metad/contract';
 import { eventually } from '../fixtures/eventually.js';
 
 /** The operations that `MemoryMetad` and a real cluster both offer. */
@@ -55,6 +55,16 @@ export class Collector {
         ).trim();
       });
   }
+}
+
+const writesBeyondWindow = WATCH_WINDOW.messagesMax + 50;
+
+/** Leaves a new watch unread during more writes than its window holds, and during the `trim` that follows. */
+export async function fallBehind(watch, put, trim): Promise<Collector> {
+  await watch[Symbol.asyncIterator]().next();
+  await Promise.all(Array.from({ length: writesBeyondWindow }, (_, at) => put(`s${at}`)));
+  await trim();
+  return new Collector(watch);
 }
 
 export const indexesOf = (position: string) =>
@@ -306,6 +316,38 @@ export function describeReplayWatches(name: string, way: () => ReplayWay): void 
       await way().trim();
       expect(await read({ kinds: ['site'], erasures: true, from })).toEqual(['erasure site a']);
       expect(await read({ from })).toEqual([]);
+    });
+
+    it('loses no record of a consumer that falls behind and is then passed by a trim', async () => {
+      const watch = metad.watch({ kind: 'site' }, { progress: true });
+      const collector = await fallBehind(
+        watch,
+        (name) => put('Site', name),
+        () => way().trim(),
+      );
+      opened.push(collector);
+      const ids = () => new Set(collector.messages.flatMap(({ record }) => record?.id ?? []));
+      await eventually('the watch has every record', () => ids().size === writesBeyondWindow);
+    });
+
+    it('rejects an option of the wrong type', async () => {
+      await expect(open({ from: 'snapshot', snapshotBatches: 'yes' })).rejects.toMatchObject({
+        code: 'INVALID_ARGUMENT',
+      });
+    });
+
+    it('fills a new default into a lookup, a list and a snapshot', async () => {
+      await way().applyKind(kindNamed('crate'));
+      await put('Crate', 'a');
+      await way().applyKind(kindNamed('crate', { size, depth: { type: 'integer', default: 3 } }));
+      const record = { data: { depth: 3 } };
+      await eventually(
+        'the lookup has the default',
+        async () => (await metad.query('GetCrate', { name: 'a' })).item.data.depth === 3,
+      );
+      expect((await metad.query('ListCrates', {})).items).toMatchObject([record]);
+      const snapshot = (await open({ from: 'snapshot' }, { kind: 'crate' })).of('snapshot');
+      expect(snapshot).toMatchObject([{ record }]);
     });
 
     it('presents the records of the base like those of events', async () => {

@@ -1,28 +1,41 @@
 import type { NatsConnection } from '@nats-io/transport-node';
 import { createNatsSubjectBuilders } from '@metad/contract';
-import { DEFAULT_NAMESPACE_QUOTA, type NamespaceQuota } from '@metad/state-machine';
+import {
+  DEFAULT_NAMESPACE_QUOTA,
+  type NamespaceQuota,
+  type NamedReaders,
+  type RegisteredModels,
+} from '@metad/state-machine';
+import { systemClock } from '@metad/wire';
 import type { Logger } from '../../common/logger.js';
 import { NamespaceLimiters } from '../../limits/namespace-limiters.js';
 import { NodeLoad } from '../../limits/node-load.js';
 import { KnownKinds } from '../../consensus/state/known-kinds.js';
-import type { AllPartitionsEntrySource } from '../../events/event-source.js';
-import { ErasureTracker } from '../erasure-tracker.js';
-import { ReadEventsHandler } from '../read-events.handler.js';
-import { EventFeed } from '../channel/event-feed.js';
-import { WatchHub } from '../channel/watch-hub.js';
 import {
+  ErasureTracker,
+  WatchHub,
   defaultWatchSessionLimits,
   WatchSessions,
+  WatchMessageEncoder,
+  parseWatchStart,
+  InboxDelivery,
+  WatchService,
+  type WatchedLog,
   type WatchSessionLimits,
-} from '../session/watch-sessions.js';
-import { WatchConcurrencyLimits } from '../session/watch-concurrency-limits.js';
-import type { Watcher } from '../session/watcher.js';
+  type Watcher,
+  type WatchSink,
+  type InboxConnection,
+  type WatchServicePorts,
+} from '@metad/reads';
+import { ReadEventsHandler } from '../read-events.handler.js';
+import { EventFeed } from '../event-feed.js';
+import { WatchConcurrencyLimits } from '../watch-concurrency-limits.js';
 import { parseWatchFilter } from '@metad/kinds/queries';
-import { systemClock } from '@metad/wire';
-import { WatchMessageEncoder } from '../watch-message-encoder.js';
-import type { WatchSink } from '../watch-ports.js';
-import { parseWatchStart } from '../watch-request.js';
 import type { FakeWatchLog } from './fake-watch-log.js';
+import { ReplySubjectPolicy } from '@metad/settings/broker/reply-subject-policy.js';
+import { createStubKindsRefresher } from '../../consensus/kinds/testing/applied.js';
+import { inboxOptionsOf } from '../node-watch-ports.js';
+import type { PartitionId } from '@metad/foundation';
 
 interface Received {
   readonly event: string;
@@ -76,7 +89,7 @@ export class WatchTestNode {
     readonly log: FakeWatchLog,
     limits: Partial<WatchSessionLimits> = {},
     quota: Partial<NamespaceQuota> = {},
-    source: AllPartitionsEntrySource = log,
+    source: WatchedLog = log,
   ) {
     const own = { ...DEFAULT_NAMESPACE_QUOTA, ...quota };
     const concurrencyLimits = new WatchConcurrencyLimits(
@@ -97,11 +110,8 @@ export class WatchTestNode {
     const consensus = { serves: () => this.leads };
     const subjects = createNatsSubjectBuilders('metad.v1');
     const feed = new EventFeed(log, consensus, messages, connection, subjects, logger);
-    const erasures = new ErasureTracker({
-      source,
-      incarnation: () => log.incarnation(),
-      readRemembered: async (partition) => log.rememberedErasures(partition),
-    });
+    const readRemembered = async (partition: PartitionId) => log.rememberedErasures(partition);
+    const erasures = new ErasureTracker({ source, readRemembered }, log);
     this.catchup = new ReadEventsHandler(
       source,
       log,
@@ -111,11 +121,10 @@ export class WatchTestNode {
       concurrencyLimits,
     );
     this.hub = new WatchHub(source, log, messages, logger);
-    const clock = { monotonic: () => this.now };
+    const clock = { monotonic: () => this.now, after: systemClock.after.bind(systemClock) };
     this.sessions = new WatchSessions(
       this.hub,
       source,
-      log,
       log,
       erasures,
       messages,
@@ -129,6 +138,40 @@ export class WatchTestNode {
     );
     this.hub.start();
     feed.start();
+  }
+
+  /** Creates the node's watch service. Without a delivery, it serves only the sinks that a test passes. */
+  createService(
+    ports: Partial<WatchServicePorts> = {},
+    delivery?: InboxDelivery,
+    readers?: NamedReaders,
+    models?: RegisteredModels,
+  ): WatchService {
+    const all = {
+      node: 'n1',
+      usesTimers: true,
+      inboxes: new ReplySubjectPolicy(null),
+      kinds: createStubKindsRefresher(this.kinds),
+      snapshotBarrier: { wait: () => Promise.resolve(new Map()) },
+      clock: systemClock,
+      ...ports,
+    };
+    return new WatchService(
+      all,
+      this.sessions,
+      delivery as never,
+      this.log,
+      readers as never,
+      models as never,
+    );
+  }
+
+  createDelivery(connection: InboxConnection): InboxDelivery {
+    const options = inboxOptionsOf(
+      connection as NatsConnection,
+      createNatsSubjectBuilders('metad.v1'),
+    );
+    return new InboxDelivery(connection, options, this.sessions);
   }
 
   watch(from: string, filter: object = {}, namespace = 'prod', answers = true): TestWatchConsumer {

@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { SerialQueue } from '@metad/foundation';
 import { MemoryCheckpointStore, type CheckpointStore } from '../cqrs/checkpoint-store.js';
 
 /**
@@ -11,13 +12,13 @@ export class IsolatedCheckpointStore implements CheckpointStore {
   /** The checkpoints that the current transaction has saved, by name. */
   private readonly uncommitted = new AsyncLocalStorage<Map<string, string>>();
   /** Operations take turns, which stands in for the lock of a checkpoint's row. */
-  private latest: Promise<unknown> = Promise.resolve();
+  private readonly turns = new SerialQueue();
 
   constructor(replaced: CheckpointStore) {
     const transaction = replaced.transaction?.bind(replaced);
     if (transaction === undefined) return;
     this.transaction = (work) =>
-      this.inTurn(async () => {
+      this.turns.run(async () => {
         const saved = new Map<string, string>();
         await transaction(() => this.uncommitted.run(saved, work));
         for (const [name, position] of saved)
@@ -31,15 +32,10 @@ export class IsolatedCheckpointStore implements CheckpointStore {
 
   async save(name: string, position: string, before: string | null): Promise<boolean> {
     const saved = this.uncommitted.getStore();
-    if (saved === undefined) return this.inTurn(() => this.committed.save(name, position, before));
+    if (saved === undefined)
+      return this.turns.run(() => this.committed.save(name, position, before));
     if ((await this.load(name)) !== before) return false;
     saved.set(name, position);
     return true;
-  }
-
-  private inTurn<Result>(operation: () => Promise<Result>): Promise<Result> {
-    const result = this.latest.then(operation);
-    this.latest = result.catch(() => undefined);
-    return result;
   }
 }
