@@ -250,7 +250,7 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
   },
   METAD_LEADER_ZONES: {
     meaning:
-      'Comma-separated zones (`METAD_ZONE`) whose nodes [lead while they can](../operations/nodes.md#leader-zones). Use the same value on all nodes.',
+      'Comma-separated zones (`METAD_ZONE`) whose nodes [lead while they can](../operations/zones-and-regions.md#leader-zones). Use the same value on all nodes.',
     otherwise: 'all zones',
   },
   METAD_AVOID_SLOW_NODE: {

@@ -203,7 +203,7 @@ The rules about deletion also apply to \`_children\`, the finalizer of a cascade
 
 ## References and checks
 
-[References and checks](../guides/rules.md#rules) reject requests with these values of \`details.rule\`.
+[References and checks](../guides/rules.md) reject requests with these values of \`details.rule\`.
 
 ${ruleTable(CONSTRAINT_RULES)}
 

@@ -419,7 +419,7 @@ function requestRows(): Row[] {
     ],
     ['Partitions in a `Batch`', '1', error('CROSS_PARTITION')],
     [
-      'Wait for [predecessors](reference/protocol.md#order-commands) that have arrived',
+      'Wait for [predecessors](../libs/contract/PROTOCOL.md#order-commands) that have arrived',
       seconds(TRANSACTION_LIMITS.lockWaitMs),
       error('OVERLOADED', 'after'),
     ],
@@ -1116,7 +1116,7 @@ function deduplicationRows(): Row[] {
   const fullBytes = bytes(setting('OUTCOME_BYTES_MAX'));
   return [
     [
-      'Remembered commands and [barriers](reference/protocol.md#order-commands) per partition',
+      'Remembered commands and [barriers](../libs/contract/PROTOCOL.md#order-commands) per partition',
       `${count(setting('commandsRememberedMax'))}, for up to ${hours(DEFAULT_API_LIMITS.deduplicationWindowMs)}`,
       `A retry with a UUIDv7 gets ${error('OUTCOME_UNKNOWN')}, rule \`command-id-forgotten\`; a retry with another UUID runs again`,
     ],
