@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
+import { SPREAD } from '../cluster/process/metad-node.js';
 import { eventually } from '../fixtures/eventually.js';
 import { TestCluster } from '../fixtures/cluster/test-cluster.js';
 
@@ -81,7 +82,7 @@ describe('three nodes, a broker and a database', () => {
       nodes: 3,
       partitions: 4,
       database: true,
-      env: { METAD_SNAPSHOT_ENTRIES: '30' },
+      env: { ...SPREAD, METAD_SNAPSHOT_ENTRIES: '30' },
     });
   });
   afterAll(() => cluster.close());

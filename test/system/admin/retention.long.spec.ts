@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
@@ -48,7 +49,7 @@ async function metric(name: string): Promise<number> {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members, database: true });
+  cluster = await TestCluster.open({ nodes: members, database: true, env: SPREAD });
   await cluster.start(...members);
   http = cluster.httpOf('n1');
   for (const cell of ['eu-1', 'eu-2', 'eu-3']) {

@@ -2,12 +2,17 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { EraseReply, RetentionCheckReply, RetentionReply, TrimReply } from '@metad/client';
 import { ADMIN_REPLY_SCHEMAS } from '../../../src/admin/reply-schemas.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, database: true, env: FREQUENT_SNAPSHOTS });
+  cluster = await TestCluster.start({
+    nodes: 3,
+    database: true,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
+  });
 });
 afterAll(() => cluster.close());
 

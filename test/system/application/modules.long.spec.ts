@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ClientNats } from '@nestjs/microservices';
 import { lastValueFrom } from 'rxjs';
 import { describeManagedFields, KINDS_FILE } from '../../contract/managed-fields.suite.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { clientWay } from '../contract/ways/way.js';
@@ -38,7 +39,12 @@ beforeAll(async () => {
     partitions: 3,
     database: true,
     program: join(import.meta.dirname, '../../fixtures/application-node.mjs'),
-    env: { ...FREQUENT_SNAPSHOTS, APPLICATION_EVENTS: file, APPLICATION_KINDS: KINDS_FILE },
+    env: {
+      ...SPREAD,
+      ...FREQUENT_SNAPSHOTS,
+      APPLICATION_EVENTS: file,
+      APPLICATION_KINDS: KINDS_FILE,
+    },
   });
 });
 afterAll(async () => {

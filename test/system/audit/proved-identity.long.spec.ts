@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { createToken } from '../../../src/auth/tokens/create-token.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { retryUntilFinalReply, type Reply } from '../../fixtures/cluster/replies.js';
@@ -24,7 +25,12 @@ beforeAll(async () => {
     nodes: 3,
     partitions: 4,
     database: true,
-    env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: tokens, METAD_AUDIT_FEED: 'on' },
+    env: {
+      ...SPREAD,
+      ...FREQUENT_SNAPSHOTS,
+      METAD_HTTP_TOKENS_FILE: tokens,
+      METAD_AUDIT_FEED: 'on',
+    },
   });
 });
 afterAll(async () => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { runMetactl, startMetactl } from '../../fixtures/cli/metactl.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -12,7 +13,7 @@ let cluster: TestCluster;
 let folder: string;
 
 beforeEach(async () => {
-  cluster = await TestCluster.open({ nodes: members });
+  cluster = await TestCluster.open({ nodes: members, env: SPREAD });
   folder = join(cluster.folder, 'backups');
   for (const name of members) cluster.launch(name, { env });
   await cluster.ready(...members);

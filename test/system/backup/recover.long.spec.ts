@@ -2,6 +2,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { runMetactl, type MetactlRun } from '../../fixtures/cli/metactl.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -29,7 +30,7 @@ const cellOf = async (tenantId: string): Promise<unknown> => {
 };
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members });
+  cluster = await TestCluster.open({ nodes: members, env: SPREAD });
   await cluster.start(...members);
   for (let at = 0; at < count; at += 1) await place(`t-${at}`);
 });

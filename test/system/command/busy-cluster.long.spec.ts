@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { MetadClient } from '@metad/client';
 import { parseLogPosition } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
@@ -13,7 +14,7 @@ let client: MetadClient;
 let addresses: string[];
 
 beforeAll(async () => {
-  const env = { METAD_FAIR_WINDOW: '4' };
+  const env = { ...SPREAD, METAD_FAIR_WINDOW: '4' };
   cluster = await TestCluster.start({ nodes: 3, partitions: 4, database: true, env });
   client = cluster.client;
   addresses = cluster.nodes.map((node) => cluster.httpOf(node));

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient, type WireConnection } from '@metad/client';
 import { leaderSearchTimeoutMs } from '../../../src/command/leader-wait-queue.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { whileStopped } from '../../fixtures/process-under-test.js';
@@ -22,7 +23,7 @@ beforeAll(async () => {
     nodes: 3,
     partitions,
     database: true,
-    env: FREQUENT_SNAPSHOTS,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
   });
 });
 afterAll(() => cluster.close());

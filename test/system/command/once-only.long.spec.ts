@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom, type Random } from '@metad/foundation';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { testSeed } from '../../fixtures/share.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -28,7 +29,7 @@ beforeAll(async () => {
     nodes: 3,
     partitions: 4,
     database: true,
-    env: FREQUENT_SNAPSHOTS,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
   });
 });
 afterAll(() => cluster.close());

@@ -2,6 +2,7 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { formatMultiPartitionPosition } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -83,7 +84,7 @@ class Load {
 }
 
 beforeEach(async () => {
-  cluster = await TestCluster.open({ nodes: first });
+  cluster = await TestCluster.open({ nodes: first, env: SPREAD });
   await cluster.start(...first);
 });
 afterEach(() => cluster.close());

@@ -3,6 +3,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { runMetactl } from '../../fixtures/cli/metactl.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -116,7 +117,7 @@ async function expectAllRecords(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members });
+  cluster = await TestCluster.open({ nodes: members, env: SPREAD });
   prefix = cluster.broker.prefix;
   backup = join(cluster.folder, 'backup');
   await start(...members);

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { ClusterReplicasReply } from '@metad/client';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
@@ -64,7 +65,7 @@ const settledWith = (loads: Record<string, number>) =>
   });
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: founders });
+  cluster = await TestCluster.open({ nodes: founders, env: SPREAD });
   for (const name of founders) launch(name, name === 'n4' ? { METAD_TABLES: 'own' } : {});
   await cluster.ready(...founders);
   writer = write();

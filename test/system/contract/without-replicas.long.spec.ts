@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { GPU_POOL_TEST_KIND } from '../../../src/consensus/kinds/testing/applied.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { partitions, type Bench } from './checklist/bench.js';
@@ -48,7 +49,7 @@ let wire: NodeWire;
 let written: string;
 
 beforeAll(async () => {
-  const env = { METAD_REPLICAS: '3' };
+  const env = { ...SPREAD, METAD_REPLICAS: '3' };
   cluster = await TestCluster.start({ nodes: 4, partitions, database: true, env });
   wires = cluster.nodes.map((node) => new NodeWire(cluster.httpOf(node)));
   wire = wires[3] as NodeWire;

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { sqlStateOf } from '@metad/projection';
 import { headers } from '@nats-io/transport-node';
 import { parse } from 'yaml';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { retryUntilFinalReply, type Reply } from '../../fixtures/cluster/replies.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -27,7 +28,7 @@ beforeAll(async () => {
     nodes: 3,
     partitions,
     database: true,
-    env: FREQUENT_SNAPSHOTS,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
   });
 });
 afterAll(() => cluster.close());

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseJson } from '@metad/foundation';
 import { currentBuild } from '../../cluster/process/release-builds.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
@@ -79,7 +80,7 @@ describeWith(missingNatsServer(), 'keys with escapes', () => {
     beforeAll(async () => {
       brokers = await JetStreamBrokers.start();
       const broker = { url: brokers.url, ...DEFAULT_NAMES, close: () => brokers.close() };
-      const options = { nodes: 2, partitions: 1, env: FREQUENT_SNAPSHOTS };
+      const options = { nodes: 2, partitions: 1, env: { ...SPREAD, ...FREQUENT_SNAPSHOTS } };
       cluster = await TestCluster.start({ ...options, database: true, broker, program });
       await cluster.admin('_any', 'kind.apply', { written: noteKind });
       await cluster.settled();

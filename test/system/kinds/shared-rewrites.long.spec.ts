@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EventsHandler } from '@nestjs/cqrs';
 import { eventsOf } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { DEFAULT_NAMES } from '../../fixtures/broker/test-broker.js';
 import { generateFieldKey, keyFileOf, writeKeys } from '../../fixtures/cluster/field-keys.js';
 import { expectMetactl, LayoutChange } from '../../fixtures/cluster/layout-change.js';
@@ -111,6 +112,7 @@ describeWith(missingNatsServer() ?? missingPostgres(), 'shared rewrites', () => 
       partitions: 2,
       database: true,
       broker: { url: brokers.url, ...DEFAULT_NAMES, close: () => brokers.close() },
+      env: SPREAD,
     });
     env = { METAD_FIELD_KEYS_FILE: keyFileOf(cluster, 'all') };
     writeKeys(cluster, [generateFieldKey()], ['all']);

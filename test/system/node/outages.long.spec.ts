@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
 import { startBroker, type EmbeddedBroker } from '../../../tools/dev-cluster/index.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { testPort } from '../../fixtures/ports.js';
@@ -25,7 +26,7 @@ beforeAll(async () => {
     partitions: 6,
     broker: { url: broker.url, ...names, close: async () => undefined },
     database: postgres,
-    env: FREQUENT_SNAPSHOTS,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
   });
 });
 

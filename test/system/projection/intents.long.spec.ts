@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { currentBuild } from '../../cluster/process/release-builds.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import {
   expectMetactl,
   LayoutChange,
@@ -99,7 +100,10 @@ beforeAll(async () => {
     GRANT CREATE ON DATABASE ${new URL(postgres.url).pathname.slice(1)} TO metad_owner`);
   await sql(`SET ROLE metad_owner; ${script.text}; GRANT CREATE ON SCHEMA metad TO metad_node`);
   const url = Object.assign(new URL(postgres.url), { username: 'metad_node', password: 'secret' });
-  cluster = await TestCluster.start({ database: { url: url.href, close: async () => undefined } });
+  cluster = await TestCluster.start({
+    database: { url: url.href, close: async () => undefined },
+    env: SPREAD,
+  });
 });
 
 afterAll(async () => {

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadError, parseLogPosition, type CommandReply, type RecordBody } from '@metad/contract';
 import { asPartitionId, seededRandom } from '@metad/foundation';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceFor, pause } from '../../fixtures/eventually.js';
 import { LoadPace } from '../../fixtures/load-pace.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
@@ -210,7 +211,7 @@ describe.each(isFullRun ? ['own', 'shared'] : ['shared'])(`${title}, tables: %s`
       nodes: 3,
       partitions: 4,
       database: postgres,
-      env: { ...FREQUENT_SNAPSHOTS, METAD_TABLES: tables },
+      env: { ...SPREAD, ...FREQUENT_SNAPSHOTS, METAD_TABLES: tables },
     });
   });
   afterAll(() => cluster.close());

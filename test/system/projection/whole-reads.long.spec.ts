@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { randomUUID } from 'node:crypto';
 import { seededRandom } from '@metad/foundation';
 import { Pool } from 'pg';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
@@ -150,7 +151,12 @@ describe.each([
   beforeAll(async () => {
     postgres = await OwnPostgres.start();
     const database = { url: postgres.url, close: () => postgres.close() };
-    cluster = await TestCluster.start({ nodes, partitions: 4, database, env });
+    cluster = await TestCluster.start({
+      nodes,
+      partitions: 4,
+      database,
+      env: { ...SPREAD, ...env },
+    });
     pool = new Pool({ connectionString: postgres.url, options: '-c search_path=metad' });
     pool.on('error', () => undefined);
     for (const kind of KINDS) {

@@ -2,6 +2,7 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { currentBuild } from '../../cluster/process/release-builds.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { expectMetactl, LayoutChange } from '../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -10,7 +11,7 @@ import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 
 let cluster: TestCluster;
 beforeAll(async () => {
-  cluster = await TestCluster.start({ database: true });
+  cluster = await TestCluster.start({ database: true, env: SPREAD });
 });
 afterAll(() => cluster.close());
 

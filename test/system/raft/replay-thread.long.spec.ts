@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
 // Restarts a killed node that has a long log to replay. A second thread replays half of it.
@@ -55,7 +56,7 @@ describe('a node that starts with many entries after its snapshots', () => {
       nodes: 3,
       partitions,
       database: true,
-      env: { ...settings, ...options },
+      env: { ...SPREAD, ...settings, ...options },
     });
     await write();
     await cluster.settled();

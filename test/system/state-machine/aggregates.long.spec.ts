@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { isSealedText } from '@metad/kinds';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { generateFieldKey, startClusterWithKeys } from '../../fixtures/cluster/field-keys.js';
 import type { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -77,7 +78,11 @@ async function mark() {
 }
 
 beforeAll(async () => {
-  nodes = await startClusterWithKeys([generateFieldKey()], { partitions: 2, database: true });
+  nodes = await startClusterWithKeys([generateFieldKey()], {
+    partitions: 2,
+    database: true,
+    env: SPREAD,
+  });
 });
 afterAll(() => nodes?.close());
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { stringify } from 'yaml';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -39,7 +40,7 @@ const job = {
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 1, database: true });
+  cluster = await TestCluster.start({ nodes: 1, database: true, env: SPREAD });
 });
 afterAll(() => cluster.close());
 

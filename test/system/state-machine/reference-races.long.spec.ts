@@ -6,6 +6,7 @@ import { restorableTimeRange } from '@metad/backup/manifest.js';
 import { readManifest } from '@metad/backup/read/open-backup.js';
 import { loadRestoredNode } from '@metad/backup/testing/restored-node.js';
 import { systemClock } from '@metad/wire';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceFor, pause } from '../../fixtures/eventually.js';
 import { restoreInto } from '../../operators/restore-into.js';
@@ -45,7 +46,7 @@ let cluster: TestCluster;
 let plans, sites, location;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions: 3 });
+  cluster = await TestCluster.start({ nodes: 3, partitions: 3, env: SPREAD });
   for (const written of [PLAN, SITE, FOLDER, FILE, LINK])
     await cluster.client.admin('kind.apply', { written });
   [plans, sites] = [cluster.client.kind(PLAN), cluster.client.kind(SITE)];

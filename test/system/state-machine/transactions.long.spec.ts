@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { DEFAULT_API_LIMITS, parseLogPosition, type RecordBody } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { answerMs, retryUntilFinalReply, type Reply } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -55,7 +56,11 @@ const untilAllFinished = () =>
   );
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 4, partitions: 4, env: { METAD_REPLICAS: '3' } });
+  cluster = await TestCluster.start({
+    nodes: 4,
+    partitions: 4,
+    env: { ...SPREAD, METAD_REPLICAS: '3' },
+  });
   const written = {
     kind: 'note',
     about: 'A note',

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
@@ -16,7 +17,7 @@ describe('a cluster in which the clock of one node is a year ahead', () => {
 
   beforeAll(async () => {
     const shim = `--import=data:text/javascript,${encodeURIComponent(WRONG)}`;
-    const env = { NODE_OPTIONS: shim };
+    const env = { ...SPREAD, NODE_OPTIONS: shim };
     cluster = await TestCluster.start({ nodes: 3, partitions: PARTITIONS, env });
   });
 

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { parseLogPosition } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { retryUntilFinalReply, type Reply } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -144,7 +145,7 @@ const catchUpOn = (node: string, body: object) =>
   }).then((response) => response.json() as Promise<Reply>);
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members, database: true });
+  cluster = await TestCluster.open({ nodes: members, database: true, env: SPREAD });
   await start(...members);
 });
 

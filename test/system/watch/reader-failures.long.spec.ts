@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { currentBuild } from '../../cluster/process/release-builds.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
@@ -11,7 +12,7 @@ import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
 
 describe.each([
   ['a gathered namespace', 3, { METAD_GATHERED_NAMESPACES: 'prod' }],
-  ['a spread namespace with a replication factor', 4, { METAD_REPLICAS: '3' }],
+  ['a spread namespace with a replication factor', 4, { ...SPREAD, METAD_REPLICAS: '3' }],
 ])('named readers of %s', (_, nodes, env) => {
   let cluster: TestCluster;
   let caches;

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { currentBuild } from '../../cluster/process/release-builds.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { connectTo } from '../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
@@ -12,7 +13,7 @@ import { ProcessUnderTest, whileStopped } from '../../fixtures/process-under-tes
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, partitions: 1 });
+  cluster = await TestCluster.start({ nodes: 3, partitions: 1, env: SPREAD });
 });
 afterAll(() => cluster.close());
 

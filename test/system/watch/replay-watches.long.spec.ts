@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import { Collector, describeReplayWatches, KINDS } from '../../contract/replay-watches.suite.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { expectMetactl, LayoutChange } from '../../fixtures/cluster/layout-change.js';
 import { hideRetries } from '../../fixtures/cluster/replies.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -93,7 +94,10 @@ function itSendsAnImmediateErasure(): void {
 
 describe('one node', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ database: true, env: { METAD_WATCH_KINDS: 'on' } });
+    cluster = await TestCluster.start({
+      database: true,
+      env: { ...SPREAD, METAD_WATCH_KINDS: 'on' },
+    });
     client = cluster.client;
     for (const kind of KINDS) await applyKind(kind);
   });
@@ -140,7 +144,7 @@ describe('one node', () => {
 
 describe('a change of the layout that keeps the history', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 3, database: true });
+    cluster = await TestCluster.start({ nodes: 3, database: true, env: SPREAD });
     client = cluster.client;
     await applyKind(KINDS[0]);
   });
@@ -159,7 +163,11 @@ describe('a change of the layout that keeps the history', () => {
 
 describe('a replication factor', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 4, database: true, env: { METAD_REPLICAS: '3' } });
+    cluster = await TestCluster.start({
+      nodes: 4,
+      database: true,
+      env: { ...SPREAD, METAD_REPLICAS: '3' },
+    });
     const voters = ['n1', 'n2', 'n3'];
     for (const partition of [1, 2]) await admin('partition.pin', { partition, voters });
     await eventually('n4 has no replica of a user partition', async () => {

@@ -9,6 +9,7 @@ import { parse } from 'yaml';
 import { MetadClient } from '@metad/client';
 import * as cqrs from '../../../../libs/client/src/cqrs/index.js';
 import { MetadataClientModule } from '../../../../libs/client/src/nest/index.js';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { DEFAULT_NAMES } from '../../../fixtures/broker/test-broker.js';
 import { generateFieldKey, keyFileOf, writeKeys } from '../../../fixtures/cluster/field-keys.js';
 import {
@@ -214,6 +215,7 @@ describeWith(missingNatsServer() ?? missingPostgres(), 'a cluster', () => {
       database: true,
       program: join(FIXTURES, 'application-node.mjs'),
       broker: { url: brokers.url, ...DEFAULT_NAMES, close: () => brokers.close() },
+      env: SPREAD,
     });
     ({ client } = cluster);
     env = {

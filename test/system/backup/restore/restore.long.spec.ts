@@ -7,6 +7,7 @@ import { restoreDataDirectoryFromBackup } from '@metad/backup/restore/restore.js
 import { BUILT_IN_KINDS } from '@metad/kinds/rules';
 import { loadRestoredNode } from '@metad/backup/testing/index.js';
 import { systemClock as clock } from '@metad/wire';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { eventually } from '../../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
@@ -37,7 +38,7 @@ const launch = (name: string, disks = '') =>
   });
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members, database: true });
+  cluster = await TestCluster.open({ nodes: members, database: true, env: SPREAD });
   backup = join(cluster.folder, 'backup');
   history = new WrittenHistory(cluster.client);
   for (const name of members) launch(name);

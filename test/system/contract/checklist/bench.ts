@@ -2,6 +2,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createToken } from '../../../../src/auth/tokens/create-token.js';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { TestNode } from '../../../fixtures/cluster/test-node.js';
 import { HandWatch } from './hand-watch.js';
@@ -42,7 +43,7 @@ export async function openBench(): Promise<Bench> {
     nodes: 3,
     partitions,
     database: true,
-    env: FREQUENT_SNAPSHOTS,
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
   });
   const wire = new Wire(cluster.nats, cluster.broker.prefix, ledger);
   const http = cluster.nodes.map((node) => cluster.httpOf(node));

@@ -4,6 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import { withClientOptions } from '@metad/metactl/kinds/typescript.js';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceFor, patienceMs, pause } from '../../../fixtures/eventually.js';
 import { describeWith, missingNatsServer, missingPostgres } from '../../../fixtures/needs.js';
@@ -45,7 +46,7 @@ describeWith(missing, 'a kind that changes under old and new applications', () =
   beforeAll(async () => {
     const release = await buildRelease(commit);
     const { MetadClient } = await import(pathToFileURL(release.client).href);
-    cluster = await TestCluster.start({ nodes: 3, database: true });
+    cluster = await TestCluster.start({ nodes: 3, database: true, env: SPREAD });
     const { url: servers, prefix: subjectPrefix } = cluster.broker;
     oldClient = await MetadClient.connect({
       servers,

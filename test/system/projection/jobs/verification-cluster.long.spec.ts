@@ -1,10 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 
 // An operator finds and repairs damage that was done with SQL, using only metactl.
 
 describe.each([
-  ['spread', {}],
+  ['spread', SPREAD],
   ['gathered', { METAD_GATHERED_NAMESPACES: 'prod=1' }],
 ])('tables of a %s namespace', (layout, env) => {
   let cluster: TestCluster;

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findPostgres } from '../../../../../tools/dev-cluster/index.js';
 import { currentBuild } from '../../../../cluster/process/release-builds.js';
+import { SPREAD } from '../../../../cluster/process/metad-node.js';
 import { TestCluster } from '../../../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../../../fixtures/eventually.js';
 import { tablesHolding } from '../../../../fixtures/marked-value.js';
@@ -91,7 +92,7 @@ describe.each(['--drop-history', '--keep-history'])('a change of the layout with
   let earlierBackup, earlierTime, lost;
 
   beforeAll(async () => {
-    cluster = await TestCluster.start({ partitions: 2, database: true });
+    cluster = await TestCluster.start({ partitions: 2, database: true, env: SPREAD });
     await cluster.admin('_any', 'kind.apply', { written: site });
     for (const size of [1, 2]) await write('kept', 20, size);
     await write('erased-site', 1);
