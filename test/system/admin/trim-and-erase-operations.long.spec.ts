@@ -288,7 +288,7 @@ describe('a running rebuild', () => {
 describe('a cluster without a database', () => {
   beforeAll(async () => {
     await cluster.close();
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.start({ env: SPREAD });
   });
 
   it('erases records', () => eraseWithoutHistoryRows(true));

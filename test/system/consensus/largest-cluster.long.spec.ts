@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
 // Tests the extremes that the settings allow: more nodes than voters, the maximum number of
@@ -10,7 +11,7 @@ const members = Array.from({ length: 6 }, (_, at) => `${at + 1}`.padEnd(64, 'n')
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: members, partitions });
+  cluster = await TestCluster.open({ nodes: members, partitions, env: SPREAD });
   await cluster.start(...members);
 });
 

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { patienceMs } from '../../fixtures/eventually.js';
 
@@ -27,7 +28,7 @@ async function tenantsOf(client: MetadClient): Promise<string[]> {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3 });
+  cluster = await TestCluster.start({ nodes: 3, env: SPREAD });
   for (const namespace of ['plain', 'library'])
     await cluster.admin('_any', 'quota.set', { namespace, quota: { commands: 128, watches: 32 } });
   await cluster.settled();

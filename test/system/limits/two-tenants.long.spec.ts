@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient, type Watch } from '@metad/client';
 import type { NatsConnection } from '@nats-io/transport-node';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs, pause } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
@@ -102,6 +103,7 @@ async function start(): Promise<void> {
         DATABASE_URL: database.url,
         METAD_DATA_DIR: join(folder, name),
         METAD_NODE_SECRET: 'a secret of this test',
+        ...SPREAD,
         ...broker.env,
       }),
   );

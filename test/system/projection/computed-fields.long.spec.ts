@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, pause } from '../../fixtures/eventually.js';
 
@@ -7,7 +8,7 @@ const records = 40;
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, database: true });
+  cluster = await TestCluster.start({ nodes: 3, database: true, env: SPREAD });
 });
 afterAll(() => cluster.close());
 

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 
@@ -35,7 +36,7 @@ function file(name: string, text: string): string {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, database: true });
+  cluster = await TestCluster.start({ nodes: 3, database: true, env: SPREAD });
   expect(await metactl(`apply -f ${file('kinds.yaml', KINDS)}`)).toMatchObject({ code: 0 });
 });
 afterAll(() => cluster.close());

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../../fixtures/process-under-test.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
@@ -13,7 +14,7 @@ const pools = ['a', 'b', 'c', 'd', 'e', 'f'];
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ database: true });
+  cluster = await TestCluster.open({ database: true, env: SPREAD });
 });
 afterAll(() => cluster.close());
 
