@@ -354,7 +354,8 @@ describe('watches', () => {
     worker.heldChanges = [];
     await touchMachine(3);
     worker.heldChanges = null;
-    (watch.mock.results[1]!.value as any).reload('TEST');
+    const ofMachines = watch.mock.calls.findIndex(([filter]) => filter?.kind === 'machine');
+    (watch.mock.results[ofMachines]!.value as any).reload('TEST');
     await worker.idle();
     expect(worker.sent.findLast(({ watchId }) => watchId).consistency).toBe('linearizable');
     await user.command('DeleteMachine', { name: 'm' }).then(worker.idle);
