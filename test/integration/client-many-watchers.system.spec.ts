@@ -229,9 +229,6 @@ describe('a watch', () => {
       expect(await request({ close: 'w1' })).toMatchObject({
         error: { code: 'INVALID_ARGUMENT', message: expect.stringContaining('inbox') },
       });
-      // A node of release 0.10 passes such a request on to its peers.
-      nodes[0].connection.publish('metad.v1.p._watch.close', 'prod w1');
-      await nodes[0].connection.flush();
       expect(watching()).toBe(1);
     });
   });

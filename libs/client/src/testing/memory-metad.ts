@@ -55,8 +55,6 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    * With false, batches are accepted as in a real cluster.
    */
   readonly strictBatches?: boolean;
-  /** Has no effect, like the client's option `strict`. */
-  readonly strict?: boolean;
   /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
   readonly now?: Date;
 }
@@ -66,7 +64,6 @@ const OPTION_NAMES = optionNames<MemoryMetadOptions>({
   partitions: true,
   gathered: true,
   strictBatches: true,
-  strict: true,
   now: true,
 });
 

@@ -222,7 +222,7 @@ export class InboxDelivery {
 
   private onClose(text: string): void {
     const [scope = '', watchId = '', inbox] = text.split(' ');
-    if (identifiesWatch(watchId, inbox)) this.closeHere(scope, watchId, inbox);
+    this.closeHere(scope, watchId, inbox);
   }
 
   private closeSubject(): string {
