@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { headers } from '@nats-io/transport-node';
 import { getPartitionKey, loadKeyHashFunction } from '@metad/contract';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { FREQUENT_SNAPSHOTS, TestCluster } from '../../fixtures/cluster/test-cluster.js';
 
@@ -51,6 +52,7 @@ beforeAll(async () => {
     partitions: 4,
     database: true,
     env: {
+      ...SPREAD,
       ...FREQUENT_SNAPSHOTS,
       OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}`,
       // Export more often than the default of every 5 s.
