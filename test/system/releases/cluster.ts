@@ -1,6 +1,7 @@
 import { pathToFileURL } from 'node:url';
 import { execFile } from 'node:child_process';
 import type * as ClientModule from '@metad/client';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import {
   isRetryableFailure,
   MetactlHost,
@@ -34,9 +35,12 @@ export class Cluster {
 
   private constructor(readonly nodes: TestCluster) {}
 
-  /** The cluster closes its broker, also one that is passed in. */
+  /**
+   * The namespaces are spread, which is the only layout that every release has, unless the settings of
+   * `start` name another. The cluster closes its broker, also one that is passed in.
+   */
   static async open(names: readonly string[] = members, broker?: TestBroker): Promise<Cluster> {
-    const env = { METAD_SNAPSHOT_ENTRIES: String(snapshotEntries) };
+    const env = { ...SPREAD, METAD_SNAPSHOT_ENTRIES: String(snapshotEntries) };
     broker ??= await startOwnBroker();
     return new Cluster(await TestCluster.open({ nodes: names, broker, database: true, env }));
   }

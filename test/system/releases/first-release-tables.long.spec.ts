@@ -5,6 +5,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { describeWith } from '../../fixtures/needs.js';
 import { buildRelease, buildTimeoutMs, missingHistory, releases } from '../../fixtures/releases.js';
@@ -78,7 +79,7 @@ describeWith(missingHistory(FIRST_RELEASE), 'the SQL views of release 0.1', () =
 
   beforeAll(async () => {
     const first = await buildRelease(FIRST_RELEASE);
-    [cluster, database] = [await TestCluster.open(), await openTestDatabase()];
+    [cluster, database] = [await TestCluster.open({ env: SPREAD }), await openTestDatabase()];
     launch({}, first.node);
     await write('kind');
     await cluster.stop('n1');
