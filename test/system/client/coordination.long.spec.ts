@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { seededRandom } from '@metad/foundation';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { ProcessUnderTest, whileStopped } from '../../fixtures/process-under-test.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
@@ -30,7 +31,7 @@ const launch = (name: string, folder = cluster.folder) =>
   cluster.launch(name, { env: { METAD_PARTITIONS: '3', METAD_DATA_DIR: join(folder, name) } });
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ nodes: MEMBERS });
+  cluster = await TestCluster.open({ nodes: MEMBERS, env: SPREAD });
   for (const name of MEMBERS) launch(name);
   await cluster.ready(...MEMBERS);
 });

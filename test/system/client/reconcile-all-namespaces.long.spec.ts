@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
 
@@ -13,7 +14,7 @@ const written = {
 
 describe.each([
   ['gathered', { METAD_GATHERED_NAMESPACES: '*' }],
-  ['spread', {}],
+  ['spread', SPREAD],
 ])('a reconciler over all %s namespaces', (_, env) => {
   let cluster: TestCluster;
 

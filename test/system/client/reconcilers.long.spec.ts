@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../fixtures/eventually.js';
 import { ProcessUnderTest } from '../../fixtures/process-under-test.js';
@@ -71,7 +72,7 @@ async function forEach(names: string[], action) {
 
 beforeAll(async () => {
   await once(cloud.listen(0, '127.0.0.1'), 'listening');
-  cluster = await TestCluster.start({ nodes: 4, env: { METAD_REPLICAS: '3' } });
+  cluster = await TestCluster.start({ nodes: 4, env: { ...SPREAD, METAD_REPLICAS: '3' } });
   expect(await cluster.admin('_any', 'kind.apply', { written })).not.toHaveProperty('error');
   await cluster.settled();
 });

@@ -2,6 +2,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { Page } from 'playwright-core';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import type { ClusterStatusSnapshot } from '../../../src/dashboard/cluster/snapshot.js';
 import { openTestBroker } from '../../fixtures/broker/test-broker.js';
 import { film } from './film.js';
@@ -54,7 +55,7 @@ beforeAll(async () => {
     partitions,
     broker,
     database: true,
-    env: { ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: access.file },
+    env: { ...SPREAD, ...FREQUENT_SNAPSHOTS, METAD_HTTP_TOKENS_FILE: access.file },
   });
   base = cluster.httpOf('n1');
   await fill(base, resources);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
 import type { NatsConnection } from '@nats-io/transport-node';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 import { describeWith, missingNatsServer } from '../../fixtures/needs.js';
 import { TestNode } from '../../fixtures/cluster/test-node.js';
@@ -17,7 +18,7 @@ let node: TestNode;
 async function start(): Promise<void> {
   folder = mkdtempSync(join(tmpdir(), 'metad-permissions-'));
   broker = await TenantBroker.start(folder);
-  node = await TestNode.start(folder, broker.env);
+  node = await TestNode.start(folder, { ...broker.env, ...SPREAD });
 }
 
 async function stop(): Promise<void> {

@@ -1,10 +1,12 @@
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { TestCluster, type SharedCluster } from '../../fixtures/cluster/test-cluster.js';
+import { SPREAD } from '../../cluster/process/metad-node.js';
+import { TestCluster } from '../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
 
-// Runs metactl on kinds with capacity, generations and finalizers.
+// Runs metactl on kinds with capacity, generations and finalizers. The namespaces are spread, so that
+// unique values and transactions cross partitions.
 
 const KINDS = `kind: barge
 about: A barge
@@ -44,7 +46,7 @@ fields: { badge: { type: integer } }
 uniqueInNamespace: [badge]
 `;
 
-let cluster: SharedCluster;
+let cluster: TestCluster;
 let namespace = '';
 let count = 0;
 
@@ -89,7 +91,7 @@ async function finalize() {
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.shared();
+  cluster = await TestCluster.start({ database: true, env: SPREAD });
   await apply(KINDS);
 });
 beforeEach(() => void (namespace = `${cluster.namespace}-${(count += 1)}`));

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import {
   generateFieldKey,
   keyFileOf,
@@ -45,7 +46,7 @@ async function post(node, path, body) {
 }
 
 beforeAll(async () => {
-  cluster = await startClusterWithKeys([first], { nodes: 3, partitions: 4 });
+  cluster = await startClusterWithKeys([first], { nodes: 3, partitions: 4, env: SPREAD });
 });
 
 afterAll(() => cluster?.close());

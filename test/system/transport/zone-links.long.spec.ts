@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { connect } from '@nats-io/transport-node';
+import { SPREAD } from '../../cluster/process/metad-node.js';
 import { NatsServer, type NatsServerOptions } from '../../cluster/process/nats-server.js';
 import { LinkProxy } from '../../cluster/topology/link-proxy.js';
 import { CALL_TYPES, PlainCaller } from '../../cluster/workload/plain-caller.js';
@@ -92,7 +93,7 @@ describeWith(missingNatsServer(), 'three zones', () => {
 
   it.each([
     ['one leader', {}],
-    ['a replication factor, which spreads the leaders', { METAD_REPLICAS: '3' }],
+    ['a replication factor, which spreads the leaders', { ...SPREAD, METAD_REPLICAS: '3' }],
   ])('are served while one link is cut, with %s', async (_, env) => {
     const zones = await startZones({ partitions: 3, database: true, env });
     const { cluster, brokers, oneToThree } = zones;

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { MetadClient } from '@metad/client';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { connectTo } from '../../../fixtures/broker/test-broker.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually, patienceMs } from '../../../fixtures/eventually.js';
@@ -79,7 +80,7 @@ describeWith(missingNatsServer(), 'the commands of one record', () => {
       nodes: 3,
       broker: { url: server.url, prefix: 'metad.v1', cluster: 'metad', close: () => server.stop() },
       login: login('admin'),
-      env: { NATS_NKEY: seedFile('node') },
+      env: { ...SPREAD, NATS_NKEY: seedFile('node') },
     });
     await cluster.admin('_any', 'kind.apply', { written: NOTE });
   });

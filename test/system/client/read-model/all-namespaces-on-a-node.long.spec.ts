@@ -2,6 +2,7 @@
 // continues from the state that the previous one left.
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { expectMetactl, restoreOnlyNode } from '../../../fixtures/cluster/layout-change.js';
 import { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { eventually } from '../../../fixtures/eventually.js';
@@ -18,7 +19,7 @@ const connectionOf = ({ broker }: TestCluster) => ({
 
 describe.each([
   ['gathered', { METAD_GATHERED_NAMESPACES: '*' }, 1],
-  ['spread', {}, 2],
+  ['spread', SPREAD, 2],
 ])('a model over %s namespaces', (_layout, env, callsPerErasure) => {
   let cluster: TestCluster;
   let homes = 0;

@@ -9,6 +9,7 @@ import { MetadClient } from '@metad/client';
 import { OwnershipClaimed, ResourceAssigned } from '@metad/client/cqrs';
 import { ReadModel } from '@metad/client/read-model';
 import { serviceRole } from '@metad/setup/broker-roles.js';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import { NatsServer } from '../../../cluster/process/nats-server.js';
 import { connectTo, DEFAULT_NAMES } from '../../../fixtures/broker/test-broker.js';
 import {
@@ -109,7 +110,7 @@ const untilResumable = (handle) =>
 
 describeWith(missingNatsServer() ?? missingPostgres(), 'on a real node', () => {
   beforeAll(async () => {
-    cluster = await TestCluster.start({ broker: await startBroker(), database: true });
+    cluster = await TestCluster.start({ broker: await startBroker(), database: true, env: SPREAD });
   });
   beforeEach(() => useNamespace('prod'));
   afterEach(() => expect(rig.errors).toEqual([]));

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { CommandReply } from '@metad/client';
+import { SPREAD } from '../../../cluster/process/metad-node.js';
 import {
   startMetactl,
   type MetactlRun,
@@ -19,7 +20,12 @@ export class Operator {
 
   static async start(): Promise<Operator> {
     return new Operator(
-      await TestCluster.start({ nodes: 3, partitions: 4, database: true, env: FREQUENT_SNAPSHOTS }),
+      await TestCluster.start({
+        nodes: 3,
+        partitions: 4,
+        database: true,
+        env: { ...SPREAD, ...FREQUENT_SNAPSHOTS },
+      }),
     );
   }
 
