@@ -2,6 +2,7 @@
  * Last step of the build: replaces `main.js` of the server and of metactl with scripts that start
  * their bundles. Applications import `dist/src/index.js`, which is not bundled, because they must
  * share one copy of NestJS with metad. Only its CEL library is. The step also writes the folder of `source-types.mjs`.
+ * The programs start fastest on the version of Node that built them.
  *
  * `bundle.mjs <program> <folder>` bundles a test's own server into `<folder>/main.js` instead. That
  * program must not use `await` at its top level.

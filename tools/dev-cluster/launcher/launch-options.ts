@@ -76,7 +76,8 @@ Runs a cluster on this machine for development, with one process per node.
 
 Environment: NATS_URL, DATABASE_URL (empty: no tables), NATS_SERVER (the path of
 nats-server), METAD_FIELD_KEYS_FILE (default: field-keys in the data folder, which
-is created once; empty: no keys), and the variables that \`metad serve\` reads.
+is created once; empty: no keys), METAD_GATHERED_NAMESPACES (--spread and --gather
+override it), and the variables that \`metad serve\` reads.
 `;
 
 /** An invalid command-line flag of the launcher. The message names the flag. */

@@ -41,7 +41,8 @@ interface ListsOptions {
 /**
  * Waits until every node can serve list queries, or until the cluster stops. There is no timeout,
  * because the nodes serve commands in the meantime and the database may recover at any time.
- * Throws if a node reports that the database cannot work as it is configured.
+ * Throws if a node reports that the database cannot work as it is configured: it does not exist, has
+ * an unsuitable encoding, lacks required TLS, rejects the login or denies a required privilege.
  */
 export async function waitForListQueries(
   requester: JsonRequestClient,

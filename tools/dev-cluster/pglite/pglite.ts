@@ -15,7 +15,9 @@ export interface PgliteOptions extends Pick<ServerProcessOptions, 'onNotice'> {
   readonly port?: number;
   /**
    * How long a user's transaction may block the nodes. The default of 3 s is below their shortest
-   * timeout, which is the 5 s wait for a free connection.
+   * timeout, which is the 5 s wait for a free connection. After that time, a running statement is
+   * cancelled (SQLSTATE 57014), and an open transaction is disconnected (25P04) as soon as another
+   * client waits. A node's idle transaction, such as a paused verification, may last a minute.
    */
   readonly userTransactionMs?: number;
   /**
@@ -30,7 +32,11 @@ export const PGLITE_READY_MESSAGE = 'PGlite accepts connections';
 /**
  * Starts PGlite, which is PostgreSQL compiled to WebAssembly, on 127.0.0.1. PGlite runs in a
  * separate process because each SQL statement blocks the event loop. In the launcher's process,
- * that would stall the embedded NATS broker and delay Raft heartbeats.
+ * that would stall the embedded NATS broker and delay Raft heartbeats. The process is restarted
+ * after a crash or a FATAL error.
+ *
+ * PGlite rejects `ALTER SYSTEM`. It ignores a connection's options, user and database name, and the
+ * settings of `ALTER ROLE` and `ALTER DATABASE`.
  */
 export async function startPglite({
   dataDir,

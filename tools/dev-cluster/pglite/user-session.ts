@@ -51,6 +51,10 @@ const SELECT_SHARED = `
 /**
  * The session state of one user's connection. The state is removed from PGlite's only session
  * before another client runs, and restored afterwards. No transaction may be open at those times.
+ *
+ * A connection keeps its settings, role, temporary tables and a driver's prepared statements, but its
+ * advisory locks do not stack. All users share custom settings, temporary functions, held cursors and
+ * the statements of `PREPARE`. `DISCARD ALL` removes these, and temporary tables, for all users.
  */
 export class UserSession {
   private settings: Setting[] = [];

@@ -2,6 +2,7 @@
  * `wait_for` sleeps until the nodes have written, which they cannot do while it occupies PGlite's
  * only session. On PGlite it therefore raises an error in place of sleeping. The pooler rolls the
  * request back, serves other clients and repeats the request, with the elapsed time in a setting.
+ * The wait does not count towards the time limit of a user's transaction.
  */
 import { sqlOf } from './messages.js';
 

@@ -15,7 +15,10 @@ const isLauncherUrl = (url: string): boolean =>
 const asLatin1 = (text: string): string => Buffer.from(text).toString('latin1');
 const BYTE_ORDER_MARK = asLatin1('\uFEFF');
 
-/** Returns the variables with which an application reaches the cluster. */
+/**
+ * Returns the variables with which an application reaches the cluster. A cluster without tables has no
+ * DATABASE_URL, so the file keeps its own.
+ */
 export function applicationVariables(
   { natsUrl, databaseUrl }: Pick<BrokerAndDatabase, 'natsUrl' | 'databaseUrl'>,
   env: NodeJS.ProcessEnv,
@@ -35,7 +38,8 @@ export function checkEnvFile(path: string): void {
 
 /**
  * Sets variables in an env file. The file is written in place, so that it keeps its links, owner and
- * mode, and only if it changes, so that no watcher restarts an application needlessly.
+ * mode, and only if it changes, so that no watcher restarts an application needlessly. It also keeps
+ * its line endings. A new file has the mode 0600, because the database's URL contains a password.
  */
 export function writeEnvFile(path: string, variables: ReadonlyMap<string, string>): void {
   namingFile(path, () => {
