@@ -57,14 +57,11 @@ describe('the versions of Node that the server declares', () => {
     expect(refusing).toEqual([]);
   });
 
-  it.each([
-    'README.md',
-    'CONTRIBUTING.md',
-    'docs/install.md',
-    'docs/operations/production.md',
-    'docs/install.md',
-  ])('are stated in %s', (page) => {
-    const oldest = engines.node.match(/\d+\.\d+(?=\.0)/g).map((version) => `${version}+`);
-    expect(read(page)).toContain(`Node ${oldest.slice(0, -1).join(', ')} or ${oldest.at(-1)}`);
-  });
+  it.each(['README.md', 'CONTRIBUTING.md', 'docs/install.md', 'docs/operations/production.md'])(
+    'are stated in %s',
+    (page) => {
+      const oldest = engines.node.match(/\d+\.\d+(?=\.0)/g).map((version) => `${version}+`);
+      expect(read(page)).toContain(`Node ${oldest.slice(0, -1).join(', ')} or ${oldest.at(-1)}`);
+    },
+  );
 });
