@@ -11,16 +11,34 @@ import type { KindDeclaration } from '@metad/kinds';
 import type { ReplyInboxOptions } from '@metad/wire';
 import type { CallReport, RetryReport } from './call/call-statistics.js';
 
+/**
+ * The client copies its options, so a later assignment has no effect. To supply a value that
+ * changes, define a getter: with `get actor() { return currentUser(); }`, each command names the
+ * current user. The options of `register` and `reconcile` are read in the same way.
+ *
+ * The options of the client, of its methods and of the Nest decorators may be inherited, or be the
+ * members of a class. Such an object is not copied, and an unknown name in it is rejected only if
+ * it resembles an option. The methods for locks, elections, registrations, shards, routers and
+ * reconcilers instead reject every unknown own property, and ignore unknown inherited ones. In
+ * data, filters, `expect`, `meta`, `indexes` and `nats`, only own enumerable properties count.
+ */
 export interface ClientOptions<
   Kind extends KindDeclaration = KindDeclaration,
 > extends ReplyInboxOptions {
-  /** The namespace for all calls. `client.in(other)` returns a client for another namespace. */
+  /**
+   * The namespace for all calls. `client.in(other)` returns a client for another namespace. If the
+   * name is invalid, the client connects, but its calls fail with INVALID_ARGUMENT.
+   */
   readonly namespace: string;
   /**
    * Declarations of the application's own record kinds, as returned by the `kind.show` operation.
    * The client uses them to send requests directly to the partition leader. A declaration written
    * `as const` also gives those requests TypeScript types. Requests for other non-built-in kinds go
    * to an arbitrary node, which forwards them.
+   *
+   * With a generated declaration, a put that is sent by its name keeps the fields that the
+   * declaration lacks, unless its data gives one of them. So does a step that no handle has built;
+   * on Nest's bus, that needs the declaration in the `kinds` of `MetadataCqrsModule`.
    */
   readonly kinds?: readonly Kind[];
   /** Prefix of the cluster's NATS subjects. Default `metad.v1`. */
@@ -37,7 +55,11 @@ export interface ClientOptions<
   readonly attemptTimeoutMs?: number;
   /** Delay between attempts. Default: 20 ms, doubling up to 1,000 ms, with full jitter. */
   readonly backoff?: BackoffOptions;
-  /** Maximum number of calls in flight or held behind others. Further calls are retried, and fail with OVERLOADED when their time ends. Default 16,384. */
+  /**
+   * Maximum number of calls in flight or held behind others. Further calls are retried, and fail
+   * with OVERLOADED when their time ends. Default 16,384. The limit applies separately to explicit
+   * renewals, such as those of locks.
+   */
   readonly pendingMax?: number;
   /**
    * Maximum time for which `close()` of the client, an election or a shard worker waits for
@@ -86,8 +108,16 @@ export interface CommandOptions {
    * an earlier process sent.
    */
   readonly commandId?: string;
+  /**
+   * A precondition: a `version`, that the record `exists` or is `absent`, or values of its fields.
+   * Another version gives VERSION_CONFLICT, and any other unmet condition PRECONDITION_FAILED.
+   */
   readonly expect?: CommandPrecondition;
-  /** Only for a put: the top-level fields that it replaces. The others are kept. */
+  /**
+   * Only for a put: the top-level fields that it replaces. The others are kept. Without this list,
+   * a put replaces the whole record except for its computed fields, and is rejected if it carries a
+   * dropped field that has been removed from the record since it was read.
+   */
   readonly knownFields?: readonly string[] | undefined;
   /**
    * Only for a delete. If the record is missing, the outcome is `noop` and `expect` is not tested.
@@ -95,7 +125,9 @@ export interface CommandOptions {
   readonly ifExists?: boolean | undefined;
   /** The command is rejected if it reaches the partition's log later than this time. */
   readonly deadline?: Date;
+  /** The `actor`, `reason`, `correlationId` and `causationId` that are recorded with the change. */
   readonly meta?: CommandMeta;
+  /** If true, the cluster decides the command but writes nothing. */
   readonly dryRun?: boolean;
   /** If true, the reply has no events and no record, which saves time with large records. */
   readonly brief?: boolean;
@@ -103,6 +135,7 @@ export interface CommandOptions {
   readonly listRemovedSecrets?: boolean;
   /** Only for `_AcquireLock`, which `lock` and `elect` send. The wait extends `timeoutMs`. */
   readonly wait?: LockWait;
+  /** The time limit of this call, instead of the client's. */
   readonly timeoutMs?: number;
   /** Aborts the call with the signal's reason. A command already sent may still take effect. */
   readonly signal?: AbortSignal;
@@ -124,8 +157,11 @@ export interface QueryOptions {
    * position of the client's own latest writes.
    */
   readonly position?: string;
+  /** For the consistency `bounded`: the reply includes every write that is older than this. */
   readonly maxLagMs?: number;
+  /** The size of a page of a list. The default and the maximum are 1,000. */
   readonly limit?: number;
+  /** Continues a list after the page that had this cursor. */
   readonly cursor?: string;
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;

@@ -46,7 +46,10 @@ export interface Inbox {
  */
 const openedMax = 1_024;
 
-/** Manages the subscriptions that receive replies: one for all namespaces, or one per namespace. */
+/**
+ * Manages the subscriptions that receive replies: one for all namespaces, or one per namespace. A
+ * prefix without `{namespace}` needs only one. Explicit renewals have subscriptions of their own.
+ */
 export class ReplyInboxes {
   private readonly opened = new Map<string, Inbox>();
   /** The inboxes that may be closed, least recently used first. */

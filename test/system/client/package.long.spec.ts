@@ -219,7 +219,7 @@ nestProjectsChapter(() => packed);
 referenceFragmentsChapter(() => packed);
 guideSnippetsChapter(
   () => packed,
-  () => cluster.broker.url,
+  () => cluster,
 );
 
 /** What the compiler says of a strict program. */

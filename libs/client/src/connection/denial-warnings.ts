@@ -8,7 +8,13 @@ type Warn = (warning: CommandWarning, key: string) => void;
 /** Further namespaces get no warning of their own, which would use up the client's limit on warnings. */
 const deniedNamespacesMax = 16;
 
-/** Reports each cause once. An inbox has a random name, so its subject cannot be the key. */
+/**
+ * Reports each cause once. An inbox has a random name, so its subject cannot be the key.
+ *
+ * A denied login, inbox or acknowledgement keeps a cache from being `live`. If only the subject of
+ * the watch is denied, an open watch continues. If only the acknowledgements lack a route between
+ * accounts, the cache stays `live` until it stalls, and is `live` again when it has caught up.
+ */
 export class DenialWarnings {
   private readonly deniedNamespaces = new Set<string>();
 

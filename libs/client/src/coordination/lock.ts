@@ -22,7 +22,10 @@ export interface TryLockOptions {
 }
 
 export interface LockOptions extends TryLockOptions {
-  /** Cancels the wait for the lock. Has no effect once the lock is acquired. */
+  /**
+   * Cancels the wait, so that `lock` throws the signal's reason. A lock that is granted at that
+   * moment is released. The signal has no effect once the lock is acquired.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 

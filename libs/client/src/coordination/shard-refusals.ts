@@ -30,7 +30,11 @@ export class ShardRefusals {
     private readonly refuse: (shardId: string) => () => void,
   ) {}
 
-  /** Counts a failure of a shard's handler. A failure during a refusal restarts its duration. */
+  /**
+   * Counts a failure of a shard's handler. A failure during a refusal restarts its duration. The
+   * count outlasts a refusal, so if the shard returns, a single failure starts the next, longer
+   * refusal.
+   */
   recordFailure(shardId: string): void {
     const shard: FailingShard = this.shards.get(shardId) ?? {
       failures: 0,

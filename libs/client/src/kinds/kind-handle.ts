@@ -129,8 +129,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
   }
 
   /**
-   * Creates or replaces a record. Tenants and resources keep the fields that `data` omits. The fields
-   * that only the cluster's newer kind has keep their values. Any other unknown field is INVALID_ARGUMENT.
+   * Creates or replaces a record. Tenants and resources keep the fields that `data` omits. The
+   * fields that only the cluster's newer kind has keep their values. Any other unknown field is
+   * INVALID_ARGUMENT. The type lets `data` omit a field with `commandsOnly`, but the put that
+   * creates the record must give such a field if it is required.
    */
   async put(data: KindPutData<K>, options?: KindCommandOptions<K>): Promise<KindReply<K>> {
     return this.send(this.steps.put(data, stepOptionsOf(options)), options);
@@ -171,7 +173,10 @@ export class KindHandle<K extends AnyKindDeclaration> {
     return this.send(this.steps.finalize(key, finalizer, stepOptionsOf(options)), options);
   }
 
-  /** Sends any command of the kind, such as a declared command, a claim or a command of its TypeScript rules. */
+  /**
+   * Sends any command of the kind, such as a declared command, a claim or a command of its
+   * TypeScript rules. A declared command with `effect: delete` takes the option `ifExists`.
+   */
   async command<Name extends KindCommandName<K>>(
     name: Name,
     data: KindCommandData<K, Name>,

@@ -43,7 +43,8 @@ export interface ReconcilerWatch<
   readonly indexes?: CacheOptions<RecordFor<Watched, K>>['indexes'];
   /**
    * Returns the records to queue, or their ids. `record` is null after a deletion, `before` is null
-   * after a creation, and `cache` holds the reconciled kind.
+   * after a creation, and `cache` holds the reconciled kind. The function also runs for the changes
+   * that a reload of the cache reveals.
    */
   readonly map: (
     record: RecordFor<Watched, K> | null,
@@ -62,9 +63,13 @@ export interface ReconcilerOptions<
   /**
    * Reconciles the records of all namespaces. The election stays in the client's namespace. Caches,
    * watches and results act in the namespace of each record. Default: only the client's namespace.
+   * The client's namespace cannot itself be `_all`.
    */
   readonly over?: '_all' | undefined;
-  /** The kind's finalizer whose cleanup the handler's `finalize` performs. */
+  /**
+   * The kind's finalizer whose cleanup the handler's `finalize` performs. Give this option if and
+   * only if the handler has that method.
+   */
   readonly finalizer?: (Kind extends AnyKindDeclaration ? KindFinalizer<Kind> : string) | undefined;
   /**
    * Maximum number of calls that run at the same time and have not timed out. With `over`, one
@@ -86,7 +91,7 @@ export interface ReconcilerOptions<
   readonly observes?: boolean | undefined;
   /**
    * Makes the caches share frozen records instead of copying each one that is read, which is faster
-   * for a handler that reads many. Default false.
+   * for a handler that reads many. Default false. Only the call's own record is then still copied.
    */
   readonly freeze?: boolean | undefined;
   /** Secondary indexes of the reconciled kind's cache. */
@@ -112,13 +117,20 @@ export interface CallContext<Cached = KindReference, K extends KindDeclaration =
   readonly position: string;
   /** A step that fails its transaction unless the record still has the generation of this call. */
   readonly unchanged: CheckStep;
-  /** Returns the cache of the reconciled kind or of a watched kind. Its records are copied or frozen. */
+  /**
+   * Returns the cache of the reconciled kind or of a watched kind. Its records are copied or
+   * frozen. With `over`, `get(id, namespace)` reads another namespace, and throws NO_LEADER instead
+   * of returning null if the record may be in a partition that the cache omits.
+   */
   readonly cache: <Kind extends Cached>(kind: Kind) => ReconcilerCache<Kind, K>;
   readonly client: unknown;
 }
 
 export interface ReconcileResult<Kind = string, K extends KindDeclaration = KindDeclaration> {
-  /** Replaces the stored status. If it is omitted, the stored status is kept. */
+  /**
+   * Replaces the stored status. If it is omitted, the stored status is kept. A member that is null
+   * counts as omitted.
+   */
   readonly status?: Members<DeclaredStatus<Kind, K>> | undefined;
   /** Marks the work as unfinished, and asks for another call after this time. */
   readonly requeueAfterMs?: number | undefined;
@@ -139,7 +151,12 @@ export interface RecordHandler<
 > {
   /** Makes the outside world match a record. */
   reconcile(record: RecordFor<Kind, K>, context: Context): Reconciled;
-  /** Cleans up after a record that is being deleted. `reconcile` may never have seen the record. */
+  /**
+   * Cleans up after a record that is being deleted. `reconcile` may never have seen the record. If
+   * the cluster refuses to remove the last finalizer because the record has children, the
+   * reconciler repeats only that command, at most 30 s apart, and calls neither this method nor
+   * `onError`.
+   */
   finalize?(record: RecordFor<Kind, K>, context: Context): Finalized;
 }
 
@@ -191,11 +208,17 @@ export interface ReconcilerStatus {
   readonly isLeader: boolean;
   /** Number of records that are due and wait for their call to start. */
   readonly queued: number;
+  /**
+   * Includes the calls that have timed out but not settled, whose records are also in `failing`.
+   */
   readonly running: number;
   /** The longest time for which a queued record has waited, or 0 if none is queued. */
   readonly oldestWaitMs: number;
   readonly failing: readonly FailingRecord[];
-  /** With `over`, the partitions whose namespaces wait. Absent if there are none, and unless the instance leads. */
+  /**
+   * With `over`, the partitions whose namespaces wait. Absent if there are none, and unless the
+   * instance leads. The leader asks for them every 3 s while one of its caches is not live.
+   */
   readonly unavailablePartitions?: readonly number[];
 }
 

@@ -16,10 +16,16 @@ export interface ProviderOverrider {
 }
 
 /**
- * Connects the application of a Nest testing module to `memory`, and returns `builder`. Its read models get
- * schemas of their own, which are dropped when the application closes, and its subscriptions keep their
- * checkpoints in memory. Its data sources reject queries of a cluster's SQL views.
- * `client` is the namespace, or the options of `memory.client`.
+ * Connects the application of a Nest testing module to `memory`, and returns `builder`. Its read
+ * models get schemas of their own, which are dropped when the application closes, and its
+ * subscriptions keep their checkpoints in memory. Its data sources reject queries of a cluster's
+ * SQL views. `client` is the namespace, or the options of `memory.client`.
+ *
+ * The provider `METADATA_CLIENT` is replaced, so the options of `MetadataClientModule` are not
+ * used. A random prefix replaces `schemaPrefix`, and leaves 40 characters for the name of a model.
+ * Checkpoints begin empty, but handlers still run in the transactions of the application's
+ * checkpoint store. The rejected queries include those of a cluster's functions, and of views that
+ * read a cluster's views.
  */
 export function connectTestingModule<Builder extends ProviderOverrider, K extends KindDeclaration>(
   builder: Builder,

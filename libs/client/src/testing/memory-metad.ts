@@ -187,6 +187,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   /**
    * Advances the clock, expires the leases and TTLs that are due, and notifies watches. Meanwhile
    * clients renew their locks, elections, registrations and shards, as they would in real time.
+   *
+   * A lock, a leadership or a reconciler needs only a few renewals, however long the advance is.
+   * Registrations, shard workers, waiting candidates and caches with `maxStaleMs` send every
+   * request, and so make a long advance slow. The probes for unavailable partitions run in real
+   * time, and so do the bounds and the timeout of a `waitForReaders` whose readers are not healthy.
    */
   async advance(ms: number): Promise<void> {
     const clocksWithLeases = () => this.clocks.filter(({ hasLeases }) => hasLeases);

@@ -6,7 +6,9 @@ import { parseKindDeclaration } from '@metad/kinds/rules';
 import { generateTypeScript } from '@metad/metactl/kinds/typescript.js';
 import { nodeNext } from './nest-projects.js';
 import { applyGuideDiffs } from '../../../fixtures/cli/guide-diffs.js';
+import type { TestCluster } from '../../../fixtures/cluster/test-cluster.js';
 import { repository, runIn } from '../../../fixtures/packages.js';
+import { README_KINDS } from '../../../fixtures/readme-kinds.js';
 import type { PackedClient } from './packed-client.js';
 
 // Compiles the TypeScript snippets of the client's pages against the packed client, with the
@@ -58,15 +60,21 @@ export function build(
   runIn(folder, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
 }
 
-/** Returns the YAML of the kinds that a page declares for its snippets, if any. */
-function declarationsOf(page: string): string | undefined {
+const readmeKinds = readFileSync(README_KINDS, 'utf8');
+
+/** Returns the YAML of the kinds that a page declares for its snippets, or else the README's. */
+function declarationsOf(page: string): string {
   if (page !== 'docs/guides/changing-kinds.md')
-    return /^```yaml\n(# kinds\/.*?)^```$/ms.exec(read(page))?.[1];
+    return /^```yaml\n(# kinds\/.*?)^```$/ms.exec(read(page))?.[1] ?? readmeKinds;
   const files = ['catalog', 'customers'].map((name) =>
     read(`examples/managed-databases/kinds/${name}.yaml`),
   );
   return applyGuideDiffs(files.join('---\n'), read(page), 'Expand');
 }
+
+/** Pages declare different kinds of one name, which cannot all extend the client's types. */
+const kindsOf = (page: string) =>
+  generatedKinds(declarationsOf(page)).replace(/^declare module .*/ms, '');
 
 const PAGES = [
   'docs/guides/node-client.md',
@@ -77,43 +85,42 @@ const PAGES = [
   'docs/guides/capacity.md',
   'docs/guides/transactions.md',
   'docs/guides/changing-kinds.md',
-  'docs/guides/node-client.md',
+  'docs/guides/caches.md',
 ];
 
-export function guideSnippetsChapter(packed: () => PackedClient, natsUrl: () => string): void {
+export function guideSnippetsChapter(packed: () => PackedClient, cluster: () => TestCluster): void {
   describe('the TypeScript snippets', () => {
     let folder: string;
 
     // The pages are folders of one project, so that the compiler loads the libraries once.
-    beforeAll(() => {
+    beforeAll(async () => {
       folder = packed().newFolder('@types/node', '@nestjs/testing', 'cel-1', '@bufbuild/protobuf');
       const files = filesOf('docs/guides/testing.md');
       // This test needs Nest and a database, and read-model/guide.long.spec.ts runs it.
       delete files['moves.spec.ts'];
+      files['metad-kinds.ts'] = kindsOf('docs/guides/testing.md');
       for (const [at, page] of PAGES.entries()) {
         for (const [name, code] of Object.entries(filesOf(page))) files[`${at}/${name}`] = code;
-        const ownKind = declarationsOf(page);
-        // Pages declare different kinds of one name, which cannot all extend the client's types.
-        files[`${at}/metad-kinds.ts`] = ownKind
-          ? generatedKinds(ownKind).replace(/^declare module .*/ms, '')
-          : `export * from '../metad-kinds.js';`;
+        files[`${at}/metad-kinds.ts`] = kindsOf(page);
       }
       build(folder, 'module', files);
+      for (const kind of parseAllDocuments(readmeKinds)) {
+        const reply = await cluster().admin('_any', 'kind.apply', { written: kind.toJS() });
+        expect(reply).not.toHaveProperty('error');
+      }
     });
 
     // Every `console.log` of a page is followed by a comment with its output.
-    it.each([...PAGES.map((page) => [page, 'main']), ['docs/guides/node-client.md', 'pools']])(
-      'of %s compile, and %s prints what the page shows',
-      (page, name) => {
-        const main = filesOf(page)[`${name}.ts`] ?? '';
-        const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
-        const program = `dist/${PAGES.indexOf(page)}/${name}.js`;
-        const printed = runIn(folder, process.execPath, [program], { NATS_URL: natsUrl() });
-        expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
-      },
-    );
+    it.each(PAGES)('of %s compile, and print what the page shows', (page) => {
+      const main = filesOf(page)['main.ts'] ?? '';
+      const shown = [...main.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
+      const program = `dist/${PAGES.indexOf(page)}/main.js`;
+      const env = { NATS_URL: cluster().broker.url };
+      const printed = runIn(folder, process.execPath, [program], env);
+      expect(printed.trimEnd().split('\n')).toEqual(shown.map(([, output]) => output));
+    });
 
-    it.each(['pools', 'lease'])('of the testing guide pass the %s test', (name) => {
+    it.each(['capacity', 'lease'])('of the testing guide pass the %s test', (name) => {
       const report = runIn(folder, process.execPath, ['--test', `dist/${name}.test.js`]);
       expect(report).toMatch(/^. pass 1$/m);
     });
