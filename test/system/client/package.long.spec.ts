@@ -22,7 +22,7 @@ beforeAll(async () => {
   packed = new PackedClient(await tarballOf('client'));
   folder = packed.newFolder();
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  cluster = await TestCluster.start({ broker: await startOwnBroker() });
+  cluster = await TestCluster.start({ broker: await startOwnBroker(), database: true });
 }, installTimeoutMs);
 
 afterAll(async () => {

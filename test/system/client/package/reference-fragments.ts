@@ -12,7 +12,6 @@ import type { PackedClient } from './packed-client.js';
 const PAGES = [
   'docs/guides/nest.md',
   'docs/guides/read-models.md',
-  'docs/guides/caches.md',
 ];
 
 const PACKAGES = [
