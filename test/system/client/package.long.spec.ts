@@ -84,6 +84,7 @@ describe('the package @metad/client', () => {
       'dist/foundation',
       'dist/kinds',
       'dist/package.json',
+      'dist/reads',
       'dist/state-machine',
       'dist/wire',
       'package.json',
