@@ -22,7 +22,7 @@ beforeAll(async () => {
   packed = new PackedClient(await tarballOf('client'));
   folder = packed.newFolder();
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
-  cluster = await TestCluster.start({ broker: await startOwnBroker() });
+  cluster = await TestCluster.start({ broker: await startOwnBroker(), database: true });
 }, installTimeoutMs);
 
 afterAll(async () => {
@@ -84,6 +84,7 @@ describe('the package @metad/client', () => {
       'dist/foundation',
       'dist/kinds',
       'dist/package.json',
+      'dist/reads',
       'dist/state-machine',
       'dist/wire',
       'package.json',
@@ -219,7 +220,7 @@ nestProjectsChapter(() => packed);
 referenceFragmentsChapter(() => packed);
 guideSnippetsChapter(
   () => packed,
-  () => cluster.broker.url,
+  () => cluster,
 );
 
 /** What the compiler says of a strict program. */
