@@ -166,7 +166,8 @@ const SETTINGS: Readonly<Record<DocumentedVariable, Setting>> = {
       'Path of the tokens file, read again when it changes. See [Security](../operations/security.md).',
   },
   METAD_HTTP_TLS_CERT: {
-    meaning: 'Path of the HTTPS certificate, [read again](../operations/nodes.md#changed-files) when it changes.',
+    meaning:
+      'Path of the HTTPS certificate, [read again](../operations/nodes.md#changed-files) when it changes.',
   },
   METAD_HTTP_TLS_KEY: { meaning: 'Path of the private key of `METAD_HTTP_TLS_CERT`.' },
   METAD_HTTP_TLS_CA: {

@@ -102,7 +102,7 @@ export class WatchTestNode {
       publish: (subject, payload, options) => {
         if (this.isCutOff) throw new Error('cut off');
         const body = JSON.parse(payload as string) as Received;
-        const headers = (options?.headers as { toString(): string }).toString();
+        const headers = (options!.headers as { toString(): string }).toString();
         const [, position = ''] = /^Metad-Position: (.*)$/m.exec(headers) ?? [];
         this.published.push({ subject, body, position });
       },

@@ -9,10 +9,7 @@ import type { PackedClient } from './packed-client.js';
 // Compiles the examples of the reference that are not whole files. Each becomes a file of its own,
 // beside the README's kinds and the read model of the guide.
 
-const PAGES = [
-  'docs/guides/nest.md',
-  'docs/guides/read-models.md',
-];
+const PAGES = ['docs/guides/nest.md', 'docs/guides/read-models.md'];
 
 const PACKAGES = [
   ...['common', 'core', 'cqrs', 'microservices', 'terminus', 'typeorm'].map(

@@ -61,7 +61,7 @@ export class MemoryWatchHandler {
       slots: { watches: UNLIMITED, snapshots: UNLIMITED, replays: UNLIMITED },
       clock: state.lockClock,
       // An unexpected error fails the test that has met it.
-      logger: { error: ({ err }) => void Promise.reject(err) },
+      logger: { error: ({ err }) => void Promise.reject(err as Error) },
       readRemembered: async (partition) => state.machine(partition).erasures(),
     });
     this.sessions = this.engine.sessions;
