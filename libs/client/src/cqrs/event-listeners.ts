@@ -14,7 +14,14 @@ import { selectorsOf } from './event-classes.js';
 export const READ_MODEL_METADATA = Symbol('metad:read-model');
 const SKIP_REPLAYS = Symbol('metad:skip-replays');
 
-/** Keeps the events that have `isReplay` from an `@EventsHandler`, such as one that sends mail. */
+/**
+ * Keeps the events that have `isReplay` from an `@EventsHandler`, such as one that sends mail. Replayed
+ * events have that mark on every instance, and also after a restart.
+ *
+ * An event that had not been handled when a rebuild began is no replay. Neither is one that is repeated
+ * because its position was not saved, or because the store has lost a checkpoint that this instance never
+ * saw.
+ */
 export const SkipReplays = (): ClassDecorator => SetMetadata(SKIP_REPLAYS, true);
 
 /**
@@ -30,8 +37,13 @@ export class HistoryLost {
 }
 
 /**
- * An event that carries the current state of one record. A subscription delivers one for each
- * existing record when it starts from a snapshot.
+ * An event that carries the current state of one record. A subscription delivers one for each existing
+ * record when it starts from a snapshot.
+ *
+ * If the delivery of a snapshot is interrupted, the subscription delivers `HistoryLost` after 10 s, and
+ * starts the snapshot again. Without a handler for `HistoryLost`, a store with transactions loads the
+ * first snapshot in one transaction, so that an interruption leaves nothing behind. With any other store,
+ * the records are delivered again.
  */
 export class RecordFound {
   static readonly happens = 'snapshot';

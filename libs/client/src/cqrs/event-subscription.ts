@@ -34,11 +34,16 @@ import { hasEventClass, type SagaInput } from './saga-input.js';
 export interface EventSubscriptionOptions {
   /** The name under which the subscription's checkpoint is saved. */
   readonly name: string;
+  /**
+   * If the store has transactions, the retry of a failed handler calls all handlers of the log entry or
+   * batch again. Otherwise it repeats only the failed call.
+   */
   readonly checkpoints: CheckpointStore;
   /**
    * Where a subscription without a checkpoint starts: `now` (the default) delivers only new events,
-   * `start` first replays the past events as a rebuild does, and `snapshot` first delivers a
-   * `RecordFound` for each existing record.
+   * `start` first replays the past events as a rebuild does, and `snapshot` first delivers a `RecordFound`
+   * for each existing record. The option applies again if the store loses the checkpoint, but with `now` a
+   * running instance continues at the last position that it knows.
    */
   readonly from?: 'now' | 'start' | 'snapshot';
   /**
@@ -53,14 +58,19 @@ export interface EventSubscriptionOptions {
    */
   readonly backoff?: BackoffOptions;
   /**
-   * The number of log entries, up to 1,000, that may share one checkpoint and its transaction while
-   * the subscription is behind. A failing handler then rolls back all of them. Default 1.
+   * The number of log entries, up to 1,000, that may share one checkpoint and its transaction while the
+   * subscription is behind. It never waits for a batch to fill. A failing handler rolls back the whole
+   * batch, and sagas receive its events after the commit. Default 1.
    */
   readonly batchSize?: number | undefined;
 }
 
 export interface EventSubscriptionStatus {
-  /** `starting` means that there is no checkpoint yet, and `loading` that a snapshot is incomplete. */
+  /**
+   * `starting` means that there is no checkpoint yet, `loading` that a snapshot is incomplete, and
+   * `rebuilding` that past events are being replayed. Otherwise the state is `following`, even while a
+   * handler fails.
+   */
   readonly state: Checkpoint['state'];
   /** The position up to which events are handled, by any instance. */
   readonly position: string | null;
@@ -75,8 +85,8 @@ export interface EventSubscriptionStatus {
    */
   readonly lastError: ({ readonly message: string; readonly time: string } & FailurePlace) | null;
   /**
-   * The reasons why the handlers' state may be incomplete, although the subscription is following.
-   * It is absent if this instance knows none.
+   * The reasons why the handlers' state may be incomplete, although the subscription is following. One is
+   * that a snapshot has replaced the past events. The field is absent if this instance knows no reason.
    */
   readonly warnings?: readonly string[];
 }

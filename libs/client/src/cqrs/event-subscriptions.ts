@@ -15,10 +15,13 @@ export class EventSubscriptions {
   }
 
   /**
-   * Makes the subscription deliver `HistoryLost`, followed by all past events or, with
-   * `from: 'snapshot'`, by all records. Resolves when the request is stored in the checkpoint. Any
-   * instance may then perform the rebuild, and `status` reports its progress. With `wait`, resolves
-   * only when the rebuild is complete; `signal` ends that wait.
+   * Makes the subscription deliver `HistoryLost`, followed by all past events or, with `from: 'snapshot'`,
+   * by all records. If the log turns out to be trimmed, a second `HistoryLost` and the records follow.
+   * Throws, before anything is discarded, if one of the events that it needs has no handler.
+   *
+   * Resolves when the request is stored in the checkpoint. Any instance may then perform the rebuild, and
+   * `status` reports its progress. With `wait`, resolves only when the handlers have again received every
+   * event that was committed before the call. Only `signal` limits that wait.
    */
   async rebuild(
     name: string,

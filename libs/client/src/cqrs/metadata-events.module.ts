@@ -37,9 +37,9 @@ const MODULE_ID = Symbol('MetadataEventsModuleId');
 class EventSubscriptionsModule {}
 
 /**
- * Delivers committed events to the application's `@EventsHandler` classes, from startup to
- * shutdown. The module calls the handlers itself, because Nest's `EventBus` does not await handlers
- * and discards their errors.
+ * Delivers committed events to the application's `@EventsHandler` classes, from startup to shutdown. The
+ * module calls the handlers itself, because Nest's `EventBus` does not await handlers and discards their
+ * errors. Each call gets its own copy of the event.
  */
 @Module({})
 export class MetadataEventsModule implements OnApplicationBootstrap, OnModuleDestroy {

@@ -41,17 +41,27 @@ interface ErrorReply extends RuleNames {
 export interface MetadExceptionFilterOptions {
   /**
    * With `declared`, a reply has a message only if the application has declared it, in `errors` or as the
-   * `message` of a check, a requirement or a condition. `all` also sends metad's own messages, which can describe other
-   * records, and is meant for internal APIs. Default: `declared`.
+   * `message` of a check, a requirement or a condition. `all` also sends metad's own messages, which can
+   * describe other records, and is meant for internal APIs. Default: `declared`.
+   *
+   * With `all`, a reply with a status of 500 or higher still has only a general message, such as `Service
+   * unavailable`. In a context that has no reply, such as GraphQL, the filter then throws the original
+   * error.
    */
   readonly messages?: 'all' | 'declared' | undefined;
 }
 
 /**
- * Answers an HTTP request or a microservice's message that failed with a `MetadError` with the
- * error's code, status and rule. An entry in the kind's `errors` replaces the code and the message.
- * The reply omits the error's other details, which can contain records,
- * and the message of a server error, which can name brokers and nodes.
+ * Answers an HTTP request or a microservice's message that failed with a `MetadError` with the error's
+ * code, status and rule. An entry in the kind's `errors` replaces the code and the message. The reply
+ * omits the error's other details, which can contain records, and the message of a server error, which can
+ * name brokers and nodes. The late retry of a rejected command has no `check` or `message` if the cluster
+ * no longer keeps them.
+ *
+ * The filter logs metad's message as an error if the status is 500 or higher. Otherwise it logs a warning
+ * for a microservice, and for any other reply without a message it logs at the level `debug`. In a context
+ * that has no reply, such as GraphQL, it throws an error whose message is the declared text or else the
+ * code, and whose only details are `rule`, `check` and `declared`.
  */
 export class MetadExceptionFilter implements ExceptionFilter<MetadError> {
   private readonly logger = new Logger(MetadExceptionFilter.name);

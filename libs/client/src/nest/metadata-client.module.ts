@@ -89,7 +89,10 @@ export class MetadataClientModule implements OnApplicationShutdown {
     return { ...module, providers: [provider], exports: [METADATA_CLIENT] };
   }
 
-  /** Provides the handles of these kinds for `@InjectKind`. The client must be global. */
+  /**
+   * Provides the handles of these kinds for `@InjectKind`. The client must be global. With `global:
+   * false`, inject the client and call its method `kind` instead.
+   */
   static forFeature(kinds: readonly AnyKindDeclaration[]): DynamicModule {
     const providers = kinds.map((kind): FactoryProvider => ({
       provide: getKindToken(kind),

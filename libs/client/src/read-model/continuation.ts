@@ -4,6 +4,11 @@
  * The position passes through each restore in turn, and then past the horizons. Wherever that skips
  * entries, or a restore has lost an entry that the tables have received, there is a gap. A model
  * continues by itself only without a gap. In either case, it never receives an entry twice.
+ *
+ * Each partition continues at the model's position, or at the end of the backup if that is earlier, with
+ * two exceptions. It continues after the restore's own entries if the restore has lost received events,
+ * has abandoned the model's incarnation, or has ended a layout that the model had not read in full. It
+ * continues at the end of the log if the cluster knows nothing of the model's cluster.
  */
 import {
   formatMultiPartitionPosition,

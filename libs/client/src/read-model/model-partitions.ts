@@ -16,6 +16,7 @@ interface Dependencies {
   readonly signal: AbortSignal;
 }
 
+/** While its watch is not live, a model asks for the unavailable partitions at least this often. */
 const probeIntervalMsMax = 3_000;
 const probesPerBackoff = 3;
 

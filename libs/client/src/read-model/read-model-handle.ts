@@ -46,7 +46,11 @@ export interface ReadModelProgress {
   readonly lag: number | null;
   /** The number of records and log entries that the job has read. Its progress is `done / total`. */
   readonly done: number;
-  /** The number that the job must read in all, or null while that is unknown. It grows with the log. */
+  /**
+   * The number that the job must read in all, or null while that is unknown. It grows with the log. It is
+   * unknown while the job reads the base of a trimmed log, or a snapshot whose size was asked of a node
+   * that lacks one of the partitions.
+   */
   readonly total: number | null;
 }
 
@@ -67,7 +71,11 @@ export interface ReadModelStatus {
   readonly parked?: readonly ReadModelParkedNamespace[];
   /** Only with `parked`: the state of the model for all other namespaces. */
   readonly stateOfOthers?: ReadModelStatus['state'];
-  /** The first ten tables outside the model's schema that were changed with the live tables, if there are any. */
+  /**
+   * The first ten tables outside the model's schema that were changed with the live tables since their
+   * last rebuild, if there are any. Such a write takes effect once, but fails every job unless a trigger
+   * has made it.
+   */
   readonly outsideTables?: readonly string[];
   /** What the model waits for, and what an operator can do about it, or null. */
   readonly waitingReason: string | null;
@@ -75,7 +83,7 @@ export interface ReadModelStatus {
   readonly unavailablePartitions?: readonly number[];
   /** The time of the horizon if the live tables were built from a trimmed log, or null. */
   readonly historySince: string | null;
-  /** What `resume` has passed since the tables were built, or null. */
+  /** The period that covers all gaps that `resume` has passed since the tables were built, or null. */
   readonly gap: ReadModelGap | null;
   /** What `resume` would pass now, or null if the model cannot resume. */
   readonly gapIfResumed: ReadModelGap | null;
@@ -99,11 +107,23 @@ export interface ReadModelWaitOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Reads and controls one read model. Every method works alike on every instance of the application. */
+/**
+ * Reads and controls one read model. Every method works alike on every instance of the application.
+ *
+ * A request rejects with RULE_VIOLATED if the model's state does not allow it, or if its job fails or is
+ * cancelled. A call that waits for a job also rejects as soon as the application begins to shut down, and
+ * `ready` does so 30 s later.
+ */
 export interface ReadModelHandle {
   /**
    * Reads the live tables. Its reads reject before the first build has ended, and while the tables have
    * another cluster's rows. Within a reconciler's call, they wait for the change that caused the call.
+   * Such a read rejects at once with POSITION_NOT_REACHED if the tables lack the change and the model is
+   * `failing` or `waiting`, unless only a job is, and otherwise with DEADLINE_EXCEEDED after 30 s. In an
+   * isolated model, it waits only for the partitions that can have records of the call's namespace.
+   *
+   * The query builder runs each query in a read-only transaction, unless `setQueryRunner` has given it
+   * another. Reads keep all settings of the session.
    */
   repository<Row extends object>(entity: EntityType<Row>): ReadModelRepository<Row>;
   /**
@@ -115,9 +135,11 @@ export interface ReadModelHandle {
   /** Returns true from the moment at which `ready` resolves. */
   isReady(): boolean;
   /**
-   * Resolves when the tables contain the write whose reply had `position`. Rejects with
-   * INCARNATION_CHANGED if a restore lies in between, and with DEADLINE_EXCEEDED after `timeoutMs`,
-   * by default 30,000. It also waits while `namespace` is parked or, without that option, while any is.
+   * Resolves when the tables contain the write whose reply had `position`, in all its partitions. It also
+   * waits while `namespace` is parked or, without that option, while any is. Rejects with
+   * INCARNATION_CHANGED if a restore lies in between, with INVALID_ARGUMENT if the position is malformed,
+   * and with DEADLINE_EXCEEDED after `timeoutMs`, by default 30,000. It waits that long even if the model
+   * is `failing`.
    */
   waitFor(
     position: string,
@@ -135,12 +157,18 @@ export interface ReadModelHandle {
   activate(options?: ReadModelWaitOptions): Promise<ReadModelReport>;
   /** Ends the running job, or discards the result for which the model waits. */
   cancel(): Promise<void>;
-  /** Passes the command that a `lastError` of the status names. Rejects if the model no longer fails there. */
+  /**
+   * Passes the command that a `lastError` of the status names. Rejects if the model no longer fails there.
+   * The model still applies the other commands of the same log entry, and logs every record of the skipped
+   * one.
+   */
   skip(lastError: Pick<ReadModelError, 'record' | 'position' | 'namespace'>): Promise<void>;
   /**
    * Makes a `history` model that cannot follow the log keep its rows and continue, and ends any job. Read
    * `status().gapIfResumed` first. Resolves with the gap, or with null if nothing was missed. Rejects if
    * the gap has an erasure that the model cannot receive, unless `acceptMissedErasures` is true.
+   *
+   * It also works after `cancel`, and for a model without `onBase`.
    */
   resume(options?: {
     readonly acceptMissedErasures?: boolean | undefined;

@@ -25,15 +25,28 @@ import { refuseInProduction } from './recreate-tables.js';
 export interface MetadataReadModelOptions {
   /** The PostgreSQL data source whose pool the models use, or its name in `TypeOrmModule`. Default: the unnamed one. */
   readonly dataSource?: DataSource | string | undefined;
-  /** Precedes the names of the models' schemas, so that several namespaces can share a database. */
+  /**
+   * Precedes the names of the models' schemas, so that several namespaces or clusters can share a
+   * database. With `prod_`, version 1 of the model `moves` has the schema `prod_moves_v1`. A hyphen in the
+   * prefix or in a model's name becomes an underscore.
+   */
   readonly schemaPrefix?: string | undefined;
   /**
    * For development: each start drops the models' tables and builds them anew, so entities may change
-   * within a version. It keeps a schema that was created or used without it, and rows of this cluster
-   * that its log cannot reproduce. It fails the start if `NODE_ENV` is `production`. Default false.
+   * within a version. It keeps a schema that was created or used without it, and rows of this cluster that
+   * its log cannot reproduce. It fails the start if `NODE_ENV` is `production`. Default false.
+   *
+   * A cluster that was restored under a new cluster id cannot tell where it came from, so it keeps the
+   * rows of any other cluster. The start also drops a schema that another instance of the same cluster is
+   * using. That instance continues if it has the same entities, and otherwise waits until it is stopped.
+   * While an instance of another cluster uses the schema, the start logs a warning and waits.
    */
   readonly recreateTables?: boolean | undefined;
-  /** The memory that each set of tables may use for buffered rows. */
+  /**
+   * The memory that each set of tables, live or scratch, may use for buffered rows. The buffer is written
+   * after each batch of up to 1,000 log entries. Beyond this size, it is written earlier and evicts rows,
+   * which a later `get` reads from the database. Default: 128 MiB.
+   */
   readonly bufferBytesMax?: number | undefined;
   /**
    * Delay before a failed handler is retried. Default: 100 ms, doubling up to 10 s. The instances also
@@ -41,8 +54,10 @@ export interface MetadataReadModelOptions {
    */
   readonly backoff?: BackoffOptions | undefined;
   /**
-   * As in `TypeOrmCheckpointStore`. It also limits each wait for a lock, and a handler that takes longer
-   * is reported. Default 30,000.
+   * As in `TypeOrmCheckpointStore`. A handler that takes longer is reported. It is also the `lock_timeout`
+   * and the `idle_in_transaction_session_timeout` of the model's transactions. The session that holds a
+   * lock is reported within a third of this time, and a request such as `rebuild` rejects if it cannot be
+   * stored in time. Default 30,000.
    */
   readonly timeoutMs?: number | undefined;
 }

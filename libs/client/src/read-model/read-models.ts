@@ -9,6 +9,7 @@ export class ReadModels {
   /**
    * Calls `serve` once every model is ready, and resolves after it. If the application begins to shut down
    * first, it resolves without the call. Use it to join a NATS queue group, which has no readiness probe.
+   * In an application without HTTP, call `app.init()`, and then `whenReady(() => app.listen())`.
    */
   async whenReady(serve: () => unknown): Promise<void> {
     if (await this.registry.waitUntilReady()) await serve();

@@ -39,6 +39,7 @@ interface StoredLease extends Lease {
   readonly isExpired: boolean;
 }
 
+/** An instance deletes its lease at its shutdown. That of a killed instance expires after `leaseMs`. */
 const renewMs = 3_000;
 const leaseMs = 9_000;
 const retryMs = 1_000;

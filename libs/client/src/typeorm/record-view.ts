@@ -122,8 +122,8 @@ function viewOf<Row extends object>(
 }
 
 /**
- * Returns a read-only TypeORM entity for a kind's SQL view. PostgreSQL rejects writes to the view;
- * send commands to change records.
+ * Returns a read-only TypeORM entity for a kind's SQL view. PostgreSQL rejects writes to the view; send
+ * commands to change records. Pass `schema` if the cluster's views are not in `metad`.
  */
 export const recordView = <const K extends KindDeclaration>(
   kind: K,

@@ -26,7 +26,8 @@ const current = new AsyncLocalStorage<EntityManager>();
 export interface TypeOrmCheckpointStoreOptions {
   /**
    * Time after which the store gives up a connection that does not answer, and PostgreSQL ends the
-   * transaction of a frozen instance. It does not limit handlers or statements. Default 30,000.
+   * transaction of a frozen instance. The store first opens a further connection to check whether the
+   * statement is still running, so the option does not limit handlers or statements. Default 30,000.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -38,9 +39,10 @@ function findTransaction(other: EntityManager): EntityManager | undefined {
 }
 
 /**
- * Returns a TypeORM repository that writes inside the transaction in which the event subscription
- * saves its checkpoint. An event handler's writes then take effect exactly once per event. Throws
- * outside that transaction, where a write could be repeated.
+ * Returns a TypeORM repository that writes inside the transaction in which the event subscription saves
+ * its checkpoint. An event handler's writes then take effect exactly once per event. Throws outside that
+ * transaction, where a write could be repeated. Returns a mock of a repository unchanged, so that a
+ * handler can be tested alone.
  */
 export function repositoryInCheckpointTransaction<Entity extends object>(
   repository: Repository<Entity>,
@@ -65,9 +67,16 @@ const dataSourceOf = (manager: EntityManager): unknown =>
   (manager as unknown as { readonly connection: unknown }).connection;
 
 /**
- * Stores event subscription checkpoints in a table of the application's database. Several instances
- * of the application may share a subscription name. Only one instance handles each event, and
- * another instance takes over if the active instance stops.
+ * Stores event subscription checkpoints in a table of the application's database. Several instances of the
+ * application may share a subscription name. Only one instance handles each event, and another instance
+ * takes over if the active instance stops.
+ *
+ * If an instance falls silent in the middle of a statement, another one ends its session. For that, both
+ * need the same login role, which must be allowed to take advisory locks. Otherwise the takeover waits
+ * until the silent connection has ended.
+ *
+ * The store changes neither `statement_timeout` nor `lock_timeout`. When it waits for a lock that another
+ * program holds, it emits the process warning `METAD_LOCK_WAIT`.
  */
 export class TypeOrmCheckpointStore implements CheckpointStore {
   private readonly timeoutMs: number;

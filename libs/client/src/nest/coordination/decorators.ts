@@ -4,7 +4,12 @@ import { extendOptions, omitOption } from '../../copy.js';
 import type { MetadClient } from '../../metad-client.js';
 
 export interface NamespaceOption {
-  /** Overrides the namespace of `MetadataClientModule`. */
+  /**
+   * The namespace in which the election, the shard worker or the reconciler runs. For a reconciler with
+   * `over`, it is only that of the election, and each logged error names the record's namespace. It does
+   * not affect a client or a handle that is injected into the class. Default: the namespace of
+   * `MetadataClientModule`.
+   */
   readonly namespace?: string;
 }
 

@@ -31,6 +31,7 @@ interface Decorated {
   providers: [ReconcilerRegistry],
   exports: [ReconcilerRegistry],
 })
+/** They start in `onApplicationBootstrap`, which fails if an option is invalid. */
 export class MetadataCoordinationModule implements OnApplicationBootstrap, OnModuleDestroy {
   private readonly running: RunningHandler[] = [];
 

@@ -45,9 +45,12 @@ export interface CacheCheckOptions {
 export interface ReadModelCheckOptions {
   /** The check is down if the model's status has not been read by then. Default 2,000. */
   readonly timeoutMs?: number | undefined;
-  /** The check is down if the model lags by more log entries. Default: no limit. */
+  /** The check is down if the model lags by more log entries, counted in all namespaces. Default: no limit. */
   readonly maxLag?: number | undefined;
-  /** Checks only `isReady()`, so that a model with outdated tables stays up. It excludes `maxLag`. */
+  /**
+   * Checks only `isReady()` and sends no request, so that a model with outdated tables stays up. It
+   * excludes `maxLag`.
+   */
   readonly readinessOnly?: boolean | undefined;
 }
 
@@ -62,7 +65,8 @@ const hasMethod =
 
 /**
  * A health indicator for `@nestjs/terminus`. List it in the `providers` of the module that has the health
- * route. Each method returns its result under `key`.
+ * route. Each method returns its result under `key`. The result of a check that is down has a `message`.
+ * Give the probe that calls the route a longer timeout than the checks' `timeoutMs`.
  */
 @Injectable()
 export class MetadHealthIndicator {
@@ -73,7 +77,11 @@ export class MetadHealthIndicator {
     @Inject(ModulesContainer) private readonly modules: ModulesContainer,
   ) {}
 
-  /** Is up if a node answers a request through the broker. */
+  /**
+   * Is up if a node answers a request through the broker. The result has `code` if the request fails, and
+   * `staleMs` if the node is stale, for example because one of its partitions has no majority. A stale
+   * node answers only if no node is current. The broker must let the client publish to `watch.<ns>`.
+   */
   async pingCheck<Key extends string>(
     key: Key,
     options: PingCheckOptions = {},
@@ -89,7 +97,12 @@ export class MetadHealthIndicator {
     return this.report(key, await within(timeoutMs, finding, 'no node has answered'));
   }
 
-  /** Is up if a cache or a router is ready, live and readable. The check sends no request. */
+  /**
+   * Is up if a cache or a router is ready, live and readable. The check sends no request. The result has
+   * `ready`, `live` and `staleMs`, and `unavailablePartitions` while the cache waits for partitions. If
+   * the cache has its own option `maxStaleMs`, the check compares its limit with the age of the last
+   * confirmation that the cache has received.
+   */
   async checkCache<Key extends string>(
     key: Key,
     cache: CheckedCache,
@@ -100,7 +113,12 @@ export class MetadHealthIndicator {
     return this.report(key, judgeCache(cache, options.maxStaleMs));
   }
 
-  /** Is up if a read model is ready and follows the log, which it also does during a rebuild. */
+  /**
+   * Is up if a read model is ready and follows the log, which it also does during a rebuild. The result
+   * has `ready`, `state` and `lag`, and `unavailablePartitions` while the model waits for partitions. An
+   * isolated model stays up while it serves other namespaces. If it has parked some, the result has the
+   * state `failing` and their number in `parkedNamespaces`.
+   */
   async checkReadModel<Key extends string>(
     key: Key,
     model: CheckedReadModel,

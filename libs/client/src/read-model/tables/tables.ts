@@ -30,10 +30,13 @@ export type RowToPut<Row> = Pick<Row, RequiredProperty<Row>> & {
  */
 export interface Tables {
   /**
-   * Returns a copy of the row with this primary key, or null. The values are those that PostgreSQL
-   * and TypeORM would return, so a `numeric` is a rounded string. The row has every stored column,
-   * also those with `select: false`. Relations are not loaded: a relation whose join column is not a
-   * property has only the key of the related row.
+   * Returns a copy of the row with this primary key, or null. The values are those that PostgreSQL and
+   * TypeORM would return, so a `numeric` is a rounded string. The row has every stored column, also those
+   * with `select: false`. Relations are not loaded: a relation whose join column is not a property has
+   * only the key of the related row.
+   *
+   * On some versions of Node, `pg` and TypeORM misread a JSON key that contains an escape sequence. This
+   * method corrects that for `json` and `jsonb`, but not for arrays of those types or for `simple-json`.
    */
   get<Row extends object>(entity: EntityType<Row>, key: Partial<Row>): Promise<Row | null>;
 
