@@ -10,11 +10,10 @@ import { installTimeoutMs, tarballOf } from '../../fixtures/packages.js';
 import { testPort } from '../../fixtures/ports.js';
 import { ProcessUnderTest, whileStopped } from '../../fixtures/process-under-test.js';
 import { execute } from '../../fixtures/test-database.js';
-import { gpuPoolYaml } from './package/guide-snippets.js';
-import { buildGuideApplication } from './package/nest-application.js';
+import { buildGuideApplication, placementYaml } from './package/nest-application.js';
 import { PackedClient } from './package/packed-client.js';
 
-// Runs all modules of the Nest reference in one application: two instances, with three nodes on three
+// Runs all modules of the Nest guides in one application: two instances, with three nodes on three
 // routed brokers. Each test continues from the state that the previous one left.
 
 let packed: PackedClient;
@@ -22,8 +21,8 @@ let folder: string;
 let cluster: TestCluster;
 let brokers: NatsServer[] = [];
 const processes: { name: string; child: ProcessUnderTest }[] = [];
-/** The acknowledged assignments, each of a new resource. */
-const history: { resourceId: string; node: string }[] = [];
+/** The acknowledged moves, each of a new tenant. */
+const history: { tenant: string; to: string }[] = [];
 const stock = ['1', '2', '3', '4', '5', '6'];
 
 const sql = (text: string) => execute(cluster.database.url, text);
@@ -31,7 +30,7 @@ const instance = (name: string) => processes.findLast((each) => each.name === na
 /** The output of all past and present processes of the named instances. */
 const outputOf = (...names: string[]) =>
   processes.flatMap(({ name, child }) => (names.includes(name) ? child.text : [])).join('');
-const reportedBy = (name: string) => outputOf(name).match(/^db-\d+(?= is on )/gm) ?? [];
+const reportedBy = (name: string) => outputOf(name).match(/^t-\d+(?= moved from )/gm) ?? [];
 
 async function request(name: string, path: string, method = 'GET') {
   const [, url] = await instance(name).says(/listening on (\S+)\n/);
@@ -59,22 +58,27 @@ const following = (name: string, subscription: string) =>
     return true;
   });
 
-async function assign(count = 12) {
+async function place() {
+  const tenant = `t-${history.length}`;
+  await cluster.client.command('PutPlacement', { tenant, cell: 'home', size: 1 });
+  return tenant;
+}
+
+async function move(count = 12) {
   for (let left = count; left > 0; left -= 1) {
-    const at = history.length;
-    const assignment = { resourceId: `db-${at}`, node: `node-${at % 3}` };
-    await cluster.client.command('AssignResource', { tenantId: `t${at % 7}`, ...assignment });
-    history.push(assignment);
+    const input = { tenant: await place(), to: `cell-${history.length % 3}` };
+    await cluster.client.command('MoveTenant', input);
+    history.push(input);
   }
 }
 
+const movesTo = (cell: string) => history.filter(({ to }) => to === cell).length;
+
 async function expectCountersToEqualHistory() {
-  const expected = ['node-0', 'node-1', 'node-2'].map((node) => ({
-    node,
-    count: history.filter((each) => each.node === node).length,
-  }));
-  const rows = await eventually('all assignments are counted', async () => {
-    const found = await sql('SELECT node, count FROM arrivals ORDER BY node');
+  const cells = ['cell-0', 'cell-1', 'cell-2', 'cold'];
+  const expected = cells.map((cell) => ({ cell, count: movesTo(cell) }));
+  const rows = await eventually('all moves are counted', async () => {
+    const found = await sql('SELECT cell, count FROM arrivals ORDER BY cell');
     return found.reduce((sum, { count }) => sum + Number(count), 0) >= history.length && found;
   });
   expect(rows).toEqual(expected);
@@ -82,11 +86,11 @@ async function expectCountersToEqualHistory() {
 
 const allReported = (name: string) =>
   eventually(
-    `${name} has reported all assignments`,
+    `${name} has reported all moves`,
     () => new Set(reportedBy(name)).size === history.length,
   );
 
-describeWith(missingNatsServer(), 'the application of the Nest reference', () => {
+describeWith(missingNatsServer(), 'the application of the Nest guides', () => {
   beforeAll(async () => {
     packed = new PackedClient(await tarballOf('client'));
     folder = buildGuideApplication(packed);
@@ -107,7 +111,7 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
     for (const [at, name] of cluster.nodes.entries())
       cluster.launch(name, { env: { NATS_URL: brokers[at]!.url } });
     await cluster.ready(...cluster.nodes);
-    await sql(`CREATE TABLE arrivals (node text PRIMARY KEY, count integer NOT NULL);
+    await sql(`CREATE TABLE arrivals (cell text PRIMARY KEY, count integer NOT NULL);
       CREATE TABLE metad_checkpoint (name text PRIMARY KEY, position text NOT NULL);
       CREATE TABLE copied (id text)`);
     const shards = [{ shardId: 's0', start: 0, end: 2 ** 32, node: 'unassigned' }];
@@ -116,7 +120,7 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
       await cluster.client
         .in('stock')
         .command('AssignResource', { tenantId: 't', resourceId, node: 'n' });
-    writeFileSync(join(folder, 'kind.yaml'), gpuPoolYaml());
+    writeFileSync(join(folder, 'kind.yaml'), placementYaml());
     expect(await cluster.metactl(['kind', 'apply', '-f', join(folder, 'kind.yaml')])).toMatchObject(
       { code: 0 },
     );
@@ -152,37 +156,31 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
       following('b', 'reports'),
       following('a', 'arrivals'),
     ]);
-    await assign();
-    await cluster.client.command('PlaceTenant', { tenantId: 'acme', cell: 'c1' });
-    await cluster.client.command('EvictTenant', { tenantId: 'acme' });
-    await cluster.client.command('PutGpuPool', {
-      region: 'eu',
-      pool: 'p',
-      size: 8,
-      state: 'ready',
-    });
+    await move();
+    const tenant = await place();
+    await cluster.client.command('SuspendTenant', { tenant, reason: 'unpaid' });
+    history.push({ tenant, to: 'cold' });
     await expectCountersToEqualHistory();
     for (const name of ['a', 'b']) {
       await allReported(name);
       expect(reportedBy(name)).toHaveLength(history.length);
-      await instance(name).says(/has 8 GPUs/);
     }
     await eventually('the saga has run', () => outputOf('a', 'b').includes('saga ran'));
   });
 
   it('lists a custom kind through an injected handle', async () => {
-    const pools = await eventually('a list', async () => {
-      const response = await request('a', 'pools/eu');
+    const suspended = await eventually('a list', async () => {
+      const response = await request('a', 'suspended');
       return response.ok && response.json();
     });
-    expect(pools).toMatchObject([{ pool: 'p', size: 8 }]);
+    expect(suspended).toMatchObject([{ tenant: 't-12', cell: 'cold' }]);
   });
 
   it("reads metad's views, and answers 404 for a missing record", async () => {
     await cluster.settled();
-    expect(await (await request('a', 'load/node-0')).json()).toBe(history.length / 3);
+    expect(await (await request('a', 'load/cell-0')).json()).toBe(movesTo('cell-0'));
     const response = await eventually('a final answer', async () => {
-      const answer = await request('a', 'node/missing');
+      const answer = await request('a', 'cell/missing');
       return answer.status < 503 && answer.status !== 425 && answer;
     });
     expect([response.status, await response.json()]).toMatchObject([404, { code: 'NOT_FOUND' }]);
@@ -190,25 +188,25 @@ describeWith(missingNatsServer(), 'the application of the Nest reference', () =>
 
   it('counts while a node and an instance are killed', async () => {
     const leader = await cluster.busiest();
-    await assign();
-    await Promise.all([assign(), cluster.kill(leader), instance('b').kill()]);
-    await Promise.all([assign(), cluster.start(leader), startInstance('b')]);
+    await move();
+    await Promise.all([move(), cluster.kill(leader), instance('b').kill()]);
+    await Promise.all([move(), cluster.start(leader), startInstance('b')]);
     await expectCountersToEqualHistory();
   });
 
   it('counts while its broker and a node are frozen, and after the broker is killed', async () => {
     await whileStopped([brokers[2]!.pid, cluster.node('n3').pid], async () => {
-      await assign();
+      await move();
       await expectCountersToEqualHistory();
     });
-    await Promise.all([assign(), brokers[2]!.restart(0)]);
+    await Promise.all([move(), brokers[2]!.restart(0)]);
     await expectCountersToEqualHistory();
   });
 
   it('rebuilds wrong counters, although the instance that was asked is killed', async () => {
     await sql('UPDATE arrivals SET count = 1000');
     expect((await request('a', 'subscriptions/arrivals/rebuild', 'POST')).status).toBe(201);
-    await Promise.all([assign(), instance('a').kill()]);
+    await Promise.all([move(), instance('a').kill()]);
     await following('b', 'arrivals');
     await expectCountersToEqualHistory();
   });

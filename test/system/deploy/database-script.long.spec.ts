@@ -3,6 +3,9 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
+import { patienceMs } from '../../fixtures/eventually.js';
+import { readTenantKinds } from '../../fixtures/guide-kinds.js';
 import pg from 'pg';
 import { renderDatabaseScript } from '@metad/setup/database-script.js';
 import { findPostgres, startPostgres } from '../../../tools/dev-cluster/index.js';
@@ -235,9 +238,18 @@ for (const [version, { missing, install }] of Object.entries(VERSIONS)) {
 
     it("lets the administrator create the SQL guide's read-only role", async () => {
       run('admin');
-      const node = new ProjectedNode({ url: urlOf(name, 'first', name), schema: 'metad' });
+      const kinds = new KnownKinds();
+      const applied = Object.values(readTenantKinds()).map((written) => ({
+        kind: written.kind,
+        written,
+        generation: 1,
+        since: 1,
+      }));
+      const node = new ProjectedNode({ url: urlOf(name, 'first', name), schema: 'metad', kinds });
       try {
         node.work(1, 20);
+        kinds.learn({ kinds: { generation: 1, applied } });
+        await node.projections.shows(kinds.now, patienceMs);
         await node.settled();
         const section = GUIDE.slice(GUIDE.indexOf('## Create a read-only role'));
         const [, PGOPTIONS, user] = /PGOPTIONS='(.*)' psql postgres:\/\/(\w+)@/.exec(section);

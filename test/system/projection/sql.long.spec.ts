@@ -7,6 +7,7 @@ import { compileKinds, type TypeScriptKind } from '@metad/kinds/typescript';
 import { DataSource } from 'typeorm';
 import { KnownKinds } from '../../../src/consensus/state/known-kinds.js';
 import { eventually, patienceMs } from '../../fixtures/eventually.js';
+import { readTenantKinds } from '../../fixtures/guide-kinds.js';
 import { OwnPostgres } from '../../fixtures/own-postgres.js';
 import { assigned, placed } from '../../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
@@ -50,14 +51,24 @@ beforeAll(async () => {
   postgres = await OwnPostgres.start();
   kinds = new KnownKinds(compileKinds([pool as TypeScriptKind]).registry);
   node = new ProjectedNode({ url: postgres.url, kinds, incarnation: 'c7f3' });
-  const written = { kind: 'rack', written: rack, generation: 1, since: 1 };
+  const applied = [rack, ...Object.values(readTenantKinds())].map((written) => ({
+    kind: written.kind,
+    written,
+    generation: 1,
+    since: 1,
+  }));
   node.log.append(one, placed('acme', 'eu-1'));
-  const wrote = node.log.append(one, assigned('acme', 'db-1', 'node-a', { labels: SSD }));
-  Object.assign(wrote, { commandId: '0199d3a0-0000-7000-8000-000000000001' });
+  node.log.append(one, assigned('acme', 'db-1', 'node-a', { labels: SSD }));
+  put('cell', 'eu-2', { cell: 'eu-2', slots: 10, free: 6 });
+  const acme = { tenant: 'acme', size: 4, state: 'active' };
+  const about = { type: 'PlacementChanged', kind: 'placement', namespace: 'prod', key: 'acme' };
+  node.log.append(one, { ...about, value: { ...acme, cell: 'eu-1' } });
   node.work(3, 13_000);
+  const intent = { command: 'MoveTenant', event: 'TenantMoved', input: { to: 'eu-2' } };
+  node.log.append(one, { ...about, value: { ...acme, cell: 'eu-2' }, origin: { intent } });
   node.log.append(one, assigned('acme', 'db-1', 'node-b', { labels: SSD }));
   node.catchUp();
-  kinds.learn({ kinds: { generation: 1, applied: [written] } });
+  kinds.learn({ kinds: { generation: 1, applied } });
   await node.projections.shows(kinds.now, patienceMs);
   putOneOfEach();
   await node.settled();
@@ -76,6 +87,7 @@ const EVENTS: Readonly<Record<string, string>> = {
   'routing-table': 'RoutePut',
   'gpu-pool': 'GpuPoolChanged',
   rack: 'RackChanged',
+  cell: 'CellChanged',
 };
 
 function put(kind: string, key: string, value: Readonly<Record<string, unknown>>): void {

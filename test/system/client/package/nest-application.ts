@@ -1,30 +1,64 @@
-import { parse } from 'yaml';
-import { parseKindDeclaration } from '@metad/kinds/rules';
+import { stringify } from 'yaml';
 import { generateCqrsClasses } from '@metad/metactl/kinds/cqrs-classes.js';
-import { build, filesOf, gpuPoolYaml } from './guide-snippets.js';
+import { readTenantKinds } from '../../../fixtures/guide-kinds.js';
+import { build, filesOf, generatedKinds, parseKinds } from './guide-snippets.js';
 import type { PackedClient } from './packed-client.js';
 
+/** The guides' kind `placement` without its cells, so that no command needs a second partition. */
+export function placementYaml(): string {
+  const { placement } = readTenantKinds();
+  delete placement.references;
+  delete placement.fields.size.consumes;
+  return stringify(placement);
+}
+
 /**
- * Combines the modules of the Nest reference, and adds a subscription that copies a snapshot to a table
- * without a key. With HANG set, that subscription stops in the middle of the snapshot.
+ * Combines the files of the Nest guides with what those guides describe only in prose, and adds a
+ * subscription that copies a snapshot to a table without a key. With HANG set, that subscription stops in
+ * the middle of the snapshot.
  */
 const MAIN = `
-import { Controller, Get, Module, Param } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
-import { CommandBus, EventsHandler } from '@nestjs/cqrs';
+import { once } from 'node:events';
+import { Controller, Get, Injectable, Module, Param, Post } from '@nestjs/common';
+import { APP_FILTER, NestFactory } from '@nestjs/core';
+import { CommandBus, CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { TypeOrmModule } from '@nestjs/typeorm';
-import { MetadataEventsModule, RecordFound, ReleaseResource } from '@metad/client/cqrs';
-import { repositoryInCheckpointTransaction, ResourceView, TypeOrmCheckpointStore } from '@metad/client/typeorm';
+import type { KindHandle, ShardOwnership } from '@metad/client';
+import { EventSubscriptions, FileCheckpointStore, MetadataCqrsModule, MetadataEventsModule, RecordFound, SkipReplays } from '@metad/client/cqrs';
+import { InjectKind, MetadataClientModule, MetadExceptionFilter } from '@metad/client/nest';
+import { ShardHandler } from '@metad/client/nest/coordination';
+import { repositoryInCheckpointTransaction, TypeOrmCheckpointStore } from '@metad/client/typeorm';
 import { DataSource } from 'typeorm';
-import { AppModule } from './app.module.js';
+import { AnnounceMoves } from './announce-moves.js';
 import { Arrivals, ArrivalsModule } from './arrivals.module.js';
 import { BillingModule } from './billing.module.js';
-import { CleanupModule } from './cleanup.module.js';
-import { NodeLoad } from './node-load.js';
-import { Assignments } from './assignments.js';
-import { PoolsModule } from './pools.module.js';
-import { ReportsModule } from './reports.module.js';
-import { SubscriptionsController } from './subscriptions.controller.js';
+import { CellLoad, PlacementView } from './cell-load.js';
+import { ColdStorage } from './cold-storage.js';
+import { MoveTenant } from './metad-cqrs.js';
+import { kinds, PlacementKind } from './metad-kinds.js';
+import { Placements } from './placements.js';
+
+SkipReplays()(AnnounceMoves);
+
+@Module({
+  imports: [MetadataEventsModule.forRoot({ name: 'reports', checkpoints: new FileCheckpointStore('./data') })],
+  providers: [AnnounceMoves],
+})
+class ReportsModule {}
+
+@Module({ providers: [ColdStorage] })
+class SagaModule {}
+
+@Injectable()
+class Orders {
+  readonly instance = process.env.INSTANCE!;
+
+  @ShardHandler(({ instance }: Orders) => ({ map: 'orders', service: 'billing', instance }))
+  async serve({ shard, fence, signal }: ShardOwnership) {
+    console.log('serving ' + shard.shardId + ' with fence ' + fence);
+    await once(signal, 'abort');
+  }
+}
 
 @EventsHandler(RecordFound)
 class CopyRecords {
@@ -40,16 +74,37 @@ class CopyRecords {
 
 @Controller()
 class TestController {
-  constructor(private readonly assignments: Assignments, private readonly load: NodeLoad, private readonly database: DataSource) {}
+  constructor(
+    private readonly placements: Placements,
+    private readonly load: CellLoad,
+    private readonly database: DataSource,
+    private readonly subscriptions: EventSubscriptions,
+    @InjectKind(PlacementKind) private readonly handle: KindHandle<typeof PlacementKind>,
+  ) {}
 
-  @Get('node/:id')
-  nodeOf(@Param('id') id: string) {
-    return this.assignments.nodeOf('acme', id);
+  @Get('cell/:tenant')
+  cellOf(@Param('tenant') tenant: string) {
+    return this.placements.cellOf(tenant);
   }
 
-  @Get('load/:node')
-  count(@Param('node') node: string) {
-    return this.load.count(node);
+  @Get('load/:cell')
+  count(@Param('cell') cell: string) {
+    return this.load.count(cell);
+  }
+
+  @Get('suspended')
+  async suspended() {
+    return (await this.handle.list({ state: 'suspended' })).map(({ data }) => data);
+  }
+
+  @Get('subscriptions/:name')
+  status(@Param('name') name: string) {
+    return this.subscriptions.status(name);
+  }
+
+  @Post('subscriptions/:name/rebuild')
+  rebuild(@Param('name') name: string) {
+    return this.subscriptions.rebuild(name);
   }
 
   @Get('outside')
@@ -66,44 +121,28 @@ const copy = MetadataEventsModule.forRootAsync({
 });
 
 @Module({
-  imports: [AppModule, ReportsModule, ArrivalsModule, BillingModule, CleanupModule, PoolsModule, copy, TypeOrmModule.forFeature([ResourceView])],
-  controllers: [SubscriptionsController, TestController],
-  providers: [NodeLoad, Assignments, CopyRecords],
+  imports: [
+    CqrsModule.forRoot(),
+    MetadataClientModule.forRoot({ servers: process.env.NATS_URL!, namespace: 'prod' }),
+    MetadataClientModule.forFeature([PlacementKind]),
+    MetadataCqrsModule.forRoot({ kinds }),
+    TypeOrmModule.forFeature([PlacementView]),
+    ReportsModule, ArrivalsModule, BillingModule, SagaModule, copy,
+  ],
+  controllers: [TestController],
+  providers: [CellLoad, Placements, Orders, CopyRecords, { provide: APP_FILTER, useClass: MetadExceptionFilter }],
 })
 class RootModule {}
 
 async function main() {
   process.chdir(process.env.FOLDER!);
   const app = await NestFactory.create(RootModule, { logger: ['warn', 'error'] });
-  app.get(CommandBus).subscribe((command) => command instanceof ReleaseResource && console.log('saga ran'));
+  app.get(CommandBus).subscribe((command) => command instanceof MoveTenant && console.log('saga ran'));
   await app.enableShutdownHooks().listen(0, '127.0.0.1');
   console.log('listening on ' + (await app.getUrl()));
 }
 void main();
 `;
-
-/** The changes that the guide describes in prose, and an id for each instance on one host. */
-const EDITS = [
-  [
-    'app.module.ts',
-    'MetadataCqrsModule.forRoot()',
-    'MetadataCqrsModule.forRoot({ kinds })',
-    "import { kinds } from './metad-kinds.js';",
-  ],
-  [
-    'reports.module.ts',
-    '[ReportMoves]',
-    '[ReportMoves, ReportPools]',
-    "import { ReportPools } from './gpu-pools.js';",
-  ],
-  [
-    'arrivals.module.ts',
-    'entities: [',
-    'entities: [ResourceView, ',
-    "import { ResourceView } from '@metad/client/typeorm';",
-  ],
-  ['billing.module.ts', 'hostname()', 'process.env.INSTANCE', ''],
-] as const;
 
 /** Installs and compiles the application, and returns its folder. */
 export function buildGuideApplication(packed: PackedClient): string {
@@ -118,15 +157,21 @@ export function buildGuideApplication(packed: PackedClient): string {
     'reflect-metadata',
     '@types/node',
   );
-  const files = filesOf('docs/guides/nest.md');
-  for (const [name, before, after, imports] of EDITS) {
-    if (!files[name]?.includes(before)) throw new Error(`the guide's ${name} lacks ${before}`);
-    files[name] = `${imports}\n${files[name].replace(before, after)}`;
-  }
-  const code = MAIN + Object.values(files).join('');
-  const unused = Object.keys(files).filter((name) => !code.includes(`./${name.slice(0, -3)}.js`));
+  const pages = ['nest', 'subscriptions'].map((name) => filesOf(`docs/guides/${name}.md`));
+  const files: Record<string, string> = Object.assign({}, ...pages);
+  // nest-path.long.spec.ts and guides/commands.long.spec.ts run these two.
+  delete files['src/app.module.ts'];
+  delete files['main.ts'];
+  const unused = Object.keys(files).filter((name) => !MAIN.includes(`./${name.slice(0, -3)}.js`));
   if (unused.length > 0) throw new Error(`the application does not import ${unused.join(', ')}`);
-  const classes = generateCqrsClasses([parseKindDeclaration(parse(gpuPoolYaml()), [])]);
-  build(folder, 'commonjs', { ...files, 'main.ts': MAIN, 'metad-cqrs.ts': classes });
+  files['arrivals.module.ts'] =
+    "import { PlacementView } from './cell-load.js';\n" +
+    files['arrivals.module.ts'].replace('entities: [', 'entities: [PlacementView, ');
+  build(folder, 'commonjs', {
+    ...files,
+    'main.ts': MAIN,
+    'metad-kinds.ts': generatedKinds(placementYaml()),
+    'metad-cqrs.ts': generateCqrsClasses(parseKinds(placementYaml())),
+  });
   return folder;
 }

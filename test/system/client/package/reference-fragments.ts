@@ -10,7 +10,8 @@ import type { PackedClient } from './packed-client.js';
 // beside the README's kinds and the read model of the guide.
 
 const PAGES = [
-  'docs/guides/nest.md',
+  'docs/guides/health-and-errors.md',
+  'docs/guides/subscriptions.md',
   'docs/guides/read-models.md',
   'docs/guides/caches.md',
 ];
@@ -26,32 +27,26 @@ const PACKAGES = [
 const CONTEXT = `
 import type { INestApplication } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
-import { EventsHandler, type IEventHandler, type QueryBus } from '@nestjs/cqrs';
+import { EventsHandler } from '@nestjs/cqrs';
 import { EventPattern, Payload, Transport } from '@nestjs/microservices';
 import type { HealthCheckService } from '@nestjs/terminus';
-import { Column, Entity, PrimaryColumn } from 'typeorm';
 import type { MetadClient, RecordBody } from '@metad/client';
-import { FileCheckpointStore, GetResource, MetadataEventsModule, ResourceAssigned } from '@metad/client/cqrs';
 import type { EventSubscriptions } from '@metad/client/cqrs';
 import { MetadEventDeserializer, MetadExceptionFilter, type EventFeedMessage } from '@metad/client/nest';
 import type { MetadHealthIndicator } from '@metad/client/nest/health';
-import { MetadataReadModelModule, ReadModel, ReadModels } from '@metad/client/read-model';
-import type { Erasure, ReadModelHandle, ReadModelHandler, Tables } from '@metad/client/read-model';
+import { ReadModel, ReadModels } from '@metad/client/read-model';
+import type { ReadModelHandle, ReadModelHandler, Tables } from '@metad/client/read-model';
 import { PlacementChanged, PlacementDeleted, TenantMoved } from './metad-cqrs.js';
 import { Moves } from './moves.js';
-import { ReportMoves } from './reports.module.js';
 
 declare const app: INestApplication, metad: MetadClient, subscriptions: EventSubscriptions;
-declare const moves: ReadModelHandle, bill: ReadModelHandle, tables: Tables;
-declare const servers: string, tenant: string, tenantId: string, resourceId: string, position: string;
-declare const reply: { position: string };
+declare const moves: ReadModelHandle, tables: Tables;
+declare const servers: string;
 declare class TenantCell { id: string; cell: string }
-declare class Line { namespace: string; id: string; node: string }
 
 const cachePlacements = () => metad.cache('placement');
 
 declare class Provider {
-  queries: QueryBus;
   health: HealthCheckService;
   metad: MetadHealthIndicator;
   moves: ReadModelHandle;
@@ -66,10 +61,9 @@ function fragmentsOf(page: string): [line: number, code: string][] {
   return Array.from(blocks, (block) => [text.slice(0, block.index).split('\n').length, block[1]]);
 }
 
-/** Puts a class, a class's decorator, a method or a list of statements where it can stand. */
+/** Puts a class, a method or a list of statements where it can stand. */
 function complete(code: string): string {
   if (/^export class /m.test(code)) return code;
-  if (/^@.*\)\n$/.test(code)) return `${code}class Example { handle() {} onErased() {} }`;
   if (/^on\w+\(/m.test(code))
     return `class Example implements ReadModelHandler { handle() {}\n${code}}`;
   return `class Example extends Provider { async run() {\n${code}} }`;
@@ -82,7 +76,6 @@ export function referenceFragmentsChapter(packed: () => PackedClient): void {
       'metad-kinds.ts': generatedKinds(yaml),
       'metad-cqrs.ts': generateCqrsClasses(parseKinds(yaml)),
       'moves.ts': filesOf('docs/guides/read-models.md')['src/moves.ts'],
-      'reports.module.ts': filesOf('docs/guides/nest.md')['reports.module.ts'],
     };
     for (const page of PAGES) {
       const fragments = fragmentsOf(page);

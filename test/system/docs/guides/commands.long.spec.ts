@@ -38,8 +38,9 @@ it.each(['Declare', 'Send a command', 'Generate the classes'])(
 );
 
 it('compiles the program, which prints what is shown', async () => {
-  for (const [name, code] of Object.entries(filesOf(SUBSCRIPTIONS)))
-    writeFileSync(join(project, 'src', name), code);
+  // package-application.long.spec.ts runs the page's other files.
+  for (const name of ['announce-moves.ts', 'main.ts'])
+    writeFileSync(join(project, 'src', name), filesOf(SUBSCRIPTIONS)[name]);
   runIn(project, process.execPath, [join(repository, 'node_modules/typescript/bin/tsc')]);
   const [, shown] = /^```text\n(.*?)^```$/ms.exec(
     readFileSync(join(repository, SUBSCRIPTIONS), 'utf8'),
