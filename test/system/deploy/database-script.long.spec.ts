@@ -17,6 +17,7 @@ import {
   missingPostgres,
 } from '../../fixtures/needs.js';
 import { testPort } from '../../fixtures/ports.js';
+import { placed } from '../../fixtures/projection/applied-log.js';
 import { ProjectedNode } from '../../fixtures/projection/projected-node.js';
 import { execute } from '../../fixtures/test-database.js';
 
@@ -247,6 +248,11 @@ for (const [version, { missing, install }] of Object.entries(VERSIONS)) {
       }));
       const node = new ProjectedNode({ url: urlOf(name, 'first', name), schema: 'metad', kinds });
       try {
+        // The views gain the columns of origins with the first origin.
+        node.log.append(node.log.partitions[0], {
+          ...placed('acme', 'eu-1'),
+          origin: { cause: 'set' },
+        });
         node.work(1, 20);
         kinds.learn({ kinds: { generation: 1, applied } });
         await node.projections.shows(kinds.now, patienceMs);

@@ -9,7 +9,7 @@ export function placementYaml(): string {
   const { placement } = readTenantKinds();
   delete placement.references;
   delete placement.fields.size.consumes;
-  return stringify(placement);
+  return stringify({ ...placement, indexes: ['state'] });
 }
 
 /**

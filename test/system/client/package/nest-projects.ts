@@ -214,7 +214,7 @@ export const nodeNext = {
   isolatedModules: true,
   types: ['node'],
 };
-const jest = {
+const jestConfig = {
   moduleFileExtensions: ['js', 'json', 'ts'],
   rootDir: 'src',
   testRegex: '.*\\.spec\\.ts$',
@@ -233,7 +233,7 @@ function write(folder: string, manifest: object, compilerOptions: object): void 
 /** Creates a project whose dependencies are installed from the registry. */
 function projectOf(packed: PackedClient, versions: readonly string[], options: object): string {
   const folder = packed.newEmptyFolder();
-  write(folder, { jest }, { ...commonJs, ...options });
+  write(folder, { jest: jestConfig }, { ...commonJs, ...options });
   const always = ['reflect-metadata@0.2', 'rxjs@7', '@types/node@20', packed.tarball];
   npmInstall(folder, ...versions, ...always);
   return folder;
