@@ -2,19 +2,19 @@ import { QueryHandler, type IQueryHandler } from '@nestjs/cqrs';
 import type { QueryReply, RecordBody } from '@metad/contract';
 import {
   omitQueryZeroValues,
+  PreEncodedJsonReply,
   resolveRequestName,
   resolveRequestNamespace,
 } from '@metad/contract/requests';
 import { queryNames } from '@metad/kinds';
 import { requireKindWithSecrets, revealRecordData } from '@metad/kinds/rules';
+import { QueryService } from '@metad/reads';
 import { KindsRefresher } from '../consensus/kinds/kinds-refresher.js';
 import { FieldKeyStore } from '../secrets/field-key-store.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { asMetadError } from '../transport/incoming-request.js';
-import { PreEncodedJsonReply } from '../transport/pre-encoded-json-reply.js';
 import { LeaderQueryRouter } from './leader-query-router.js';
 import { RevealQuery } from './queries.js';
-import { QueryService } from './query-service.js';
 
 /** The label in the metrics of queries. No query has this name, which begins in lower case. */
 const LABEL = 'reveal';

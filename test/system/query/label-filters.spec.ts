@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { resourceKindDeclaration } from '@metad/kinds';
 import { queriesForKind, type ListQuery } from '@metad/kinds/queries';
 import { Client } from 'pg';
-import { buildPageStatement } from '../../../src/query/page/page-reader.js';
+import { buildPageStatement } from '../../../src/query/page-reader.js';
 import { openTestProjections } from '../../fixtures/projection/projection-schema.js';
 import { openTestDatabase, type TestDatabase } from '../../fixtures/test-database.js';
 
@@ -58,7 +58,7 @@ async function found(params: Record<string, unknown>, after: string[] | null = n
   const request = { namespace: 'prod', params };
   const { text, values } = buildPageStatement(list as ListQuery, request, after, pageRows);
   const [row] = await query(`EXPLAIN (ANALYZE, FORMAT JSON) ${text}`, values);
-  const [{ Plan: plan }] = row?.['QUERY PLAN'] as [{ readonly Plan: Plan }];
+  const [{ Plan: plan }] = row['QUERY PLAN'] as [{ readonly Plan: Plan }];
   const all = steps(plan);
   return {
     names: all.map((step) => step['Node Type']),

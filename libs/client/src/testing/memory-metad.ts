@@ -101,6 +101,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   private readonly broker = new MemoryBroker(false);
   private readonly service: MemoryConnection = this.broker.connect();
   private readonly partitions: MemoryPartitions;
+  private readonly watches: MemoryWatchHandler;
   private readonly kinds: readonly K[];
   private readonly clients: MetadClient<K>[] = [];
   private readonly clocks: MemoryClientClock[] = [];
@@ -122,15 +123,17 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     runCascades(this.partitions);
     const subjects = createNatsSubjectBuilders('metad.v1');
     const queries = new MemoryQueryHandler(this.partitions);
-    const watches = new MemoryWatchHandler(this.partitions, this.service);
+    this.watches = new MemoryWatchHandler(this.partitions, this.service);
     const answerCommand = (
       names: readonly string[],
       data: Uint8Array,
       provedBy: string | null,
     ): object =>
-      isKeysRequest(data)
-        ? answerKeysRequest(this.partitions, names, data)
-        : decideCommand(this.partitions, names, data, provedBy, strictBatches);
+      this.watches.afterOpening(() =>
+        isKeysRequest(data)
+          ? answerKeysRequest(this.partitions, names, data)
+          : decideCommand(this.partitions, names, data, provedBy, strictBatches),
+      );
     this.serve(subjects.commands, (names, data) => answerCommand(names, data, null));
     this.serve(subjects.commandsBy, ([user = '', ...names], data) =>
       answerCommand(names, data, formatIdentity('nats', user)),
@@ -143,7 +146,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     );
     for (const subject of [subjects.watches, subjects.kindWatches]) {
       this.serve(subject, (names, data) =>
-        this.partitions.afterOpenParts(() => watches.take(names, data)),
+        this.partitions.afterOpenParts(() => this.watches.answer(names, data)),
       );
     }
   }
@@ -272,6 +275,7 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
     for (const partition of partitions.partitions())
       partitions.lockQueues.closePartition(partition);
     this.service.close();
+    this.watches.close();
   }
 
   /**
