@@ -55,8 +55,6 @@ export interface MemoryMetadOptions<K extends KindDeclaration = KindDeclaration>
    * With false, batches are accepted as in a real cluster.
    */
   readonly strictBatches?: boolean;
-  /** Has no effect, like the client's option `strict`. */
-  readonly strict?: boolean;
   /** The initial time. Default: the current time. Afterwards only `advance` moves the clock. */
   readonly now?: Date;
 }
@@ -66,7 +64,6 @@ const OPTION_NAMES = optionNames<MemoryMetadOptions>({
   partitions: true,
   gathered: true,
   strictBatches: true,
-  strict: true,
   now: true,
 });
 
@@ -190,6 +187,11 @@ export class MemoryMetad<const K extends KindDeclaration = KindDeclaration> {
   /**
    * Advances the clock, expires the leases and TTLs that are due, and notifies watches. Meanwhile
    * clients renew their locks, elections, registrations and shards, as they would in real time.
+   *
+   * A lock, a leadership or a reconciler needs only a few renewals, however long the advance is.
+   * Registrations, shard workers, waiting candidates and caches with `maxStaleMs` send every
+   * request, and so make a long advance slow. The probes for unavailable partitions run in real
+   * time, and so do the bounds and the timeout of a `waitForReaders` whose readers are not healthy.
    */
   async advance(ms: number): Promise<void> {
     const clocksWithLeases = () => this.clocks.filter(({ hasLeases }) => hasLeases);

@@ -13,7 +13,6 @@ const PAGES = [
   'docs/guides/health-and-errors.md',
   'docs/guides/subscriptions.md',
   'docs/guides/read-models.md',
-  'docs/guides/caches.md',
 ];
 
 const PACKAGES = [
