@@ -111,7 +111,7 @@ spec:
         # A change to the settings triggers a rolling restart.
         checksum/settings: cf3e0a87e15c557879c3f48ebe440f010ce01df709d462f106c9b2eed5fce8c4
         # The upgrade guard compares this to find the pods that an upgrade restarts.
-        checksum/metad-pod: "d9a8fb5e3ce60a6cf3d111f9ec64948302e7aff7e85a17f9cedbd897c998695d"
+        checksum/metad-pod: "61c54cef4da17c80f610729e7c0346a28b53fdbb6a012de318e7d4e7788ad00b"
     spec:
       # This is longer than a stop with the highest METAD_STOP_DELAY and with server modules.
       terminationGracePeriodSeconds: 90

@@ -38,8 +38,8 @@ function eventOf(type: string, kind = 'door', origin = undefined) {
   );
 }
 
-let module: TestingModule;
-afterEach(() => module.close());
+let testingModule: TestingModule;
+afterEach(() => testingModule.close());
 
 async function start(...providers: Provider[]) {
   const clock = new ManualClock();
@@ -47,12 +47,12 @@ async function start(...providers: Provider[]) {
   const logger = { error: (fields: unknown) => logged.push(fields) };
   const settings = { configuration: { node: 'n1' }, version: '0' };
   const imports = [LoggingModule.forRoot(logger), SettingsModule.forRoot(settings), EventBusModule];
-  module = await Test.createTestingModule({ imports, providers })
+  testingModule = await Test.createTestingModule({ imports, providers })
     .overrideProvider(CLOCK)
     .useValue(clock)
     .compile();
-  await module.init();
-  return { bus: module.get(EventBus), clock, logged };
+  await testingModule.init();
+  return { bus: testingModule.get(EventBus), clock, logged };
 }
 
 /** Returns an `@EventsHandler` class that calls `handle`. */
@@ -90,7 +90,7 @@ describe('an event that is published to a projection', () => {
       DoorProjection,
       handlerOf(Opened, (event) => seen.push(event)),
     );
-    const projection = module.get(DoorProjection);
+    const projection = testingModule.get(DoorProjection);
     const event = eventOf('Opened');
     bus.publish(event, new ProjectionEventDelivery(projection, rows));
     expect([projection.calls, seen]).toEqual([[[event, rows]], []]);
@@ -105,7 +105,7 @@ describe('an event that is published to a projection', () => {
     };
     const dispatch = new ProjectionEventDelivery({ handle }, rows);
     expect(() => void bus.publish(eventOf('Opened'), dispatch)).toThrow('no row');
-    expect(module.get(ApplicationHandlers).exist).toBe(false);
+    expect(testingModule.get(ApplicationHandlers).exist).toBe(false);
   });
 });
 
@@ -220,7 +220,7 @@ describe('an event that is published to the application', () => {
     ['the creation of a scoped handler', 'Scoped', connectedHandler],
     ["a saga's command", 'Ring', (work) => [sagaOf(() => new Ring(), work)]],
   ])('waits for %s', (_what, name, providersOf) => {
-    const failing = () => module.get(HandlerCaller).listFailing();
+    const failing = () => testingModule.get(HandlerCaller).listFailing();
 
     it('that fails, and repeats nothing else', async () => {
       let [isBroken, successes, others] = [true, 0, 0];
@@ -253,7 +253,10 @@ describe('an event that is published to the application', () => {
       const delivery = deliver(bus);
       await pass(clock, 10 * slowHandlerMs);
       expect([delivery.result, calls.length, failing().length]).toEqual([undefined, 1, 1]);
-      expect(module.get(HandlerCaller).failureCounts.get(name)).toEqual({ error: 0, timeout: 1 });
+      expect(testingModule.get(HandlerCaller).failureCounts.get(name)).toEqual({
+        error: 0,
+        timeout: 1,
+      });
       calls[0]('done');
       await pass(clock, 0);
       expect([delivery.result, failing()]).toEqual([true, []]);
@@ -277,7 +280,7 @@ describe('an event that is published to the application', () => {
     const deliveries = [deliver(bus), deliver(bus)];
     await pass(clock, handlerRetryMsMax);
     expect(deliveries.map(({ result }) => result)).toEqual([undefined, undefined]);
-    expect(module.get(HandlerCaller).listFailing()[0]).toMatchObject({ handler: 'rings' });
+    expect(testingModule.get(HandlerCaller).listFailing()[0]).toMatchObject({ handler: 'rings' });
   });
 
   it("leaves an application's own events to Nest", async () => {

@@ -387,7 +387,7 @@ function placementRows(): Row[] {
     ],
     [
       'Time for which no replica of a watched partition answers',
-      seconds(sourceConstant('src/watch/session/watch-sessions.ts', 'unreachableMs')),
+      seconds(sourceConstant('libs/reads/src/watch/session/watch-sessions.ts', 'unreachableMs')),
       'The watch is reset with `PARTITION_UNAVAILABLE`',
     ],
   ];
@@ -569,7 +569,7 @@ function kindRows(): Row[] {
     ],
     [
       'Delay before a blocked cascade tries again',
-      `${ofCascade('retryMsMin')} ms to ${seconds(ofCascade('retryMsMax'))}, plus ${ofCascade('retryMsPerChild')} ms per record that stays`,
+      `${ofCascade('baseMs')} ms to ${seconds(ofCascade('capMs'))}, plus ${ofCascade('retryMsPerChild')} ms per record that stays`,
       'The attempts continue at that interval',
     ],
     [
@@ -673,7 +673,7 @@ function kindRows(): Row[] {
 function readRows(): Row[] {
   const counts = 'libs/kinds/src/queries/search/counts.ts';
   const unanswered = count(WATCH_WINDOW.messagesMax);
-  const silenceMs = sourceConstant('src/watch/session/watch-sessions.ts', 'silenceMs');
+  const silenceMs = sourceConstant('libs/reads/src/watch/session/watch-sessions.ts', 'silenceMs');
   const nextPage = 'The page ends with a `cursor`';
   return [
     ['`limit` of a query', count(DEFAULT_API_LIMITS.pageItemsMax), INVALID],
@@ -727,12 +727,12 @@ function readRows(): Row[] {
     ],
     [
       'Wait for the requested consistency',
-      seconds(sourceConstant('src/query/query.module.ts', 'consistencyWaitMs')),
+      seconds(sourceConstant('src/query/query-ports.ts', 'consistencyWaitMs')),
       `${error('POSITION_NOT_REACHED')} or ${error('NO_LEADER')}`,
     ],
     [
       "Silence of a watch's node",
-      `2.5 heartbeats of ${sourceConstant('src/watch/watch.service.ts', 'heartbeatMs')} ms`,
+      `2.5 heartbeats of ${sourceConstant('libs/reads/src/watch/watch-service.ts', 'heartbeatMs')} ms`,
       'The client moves to another node. Each attempt at a snapshot doubles the limit',
     ],
     [
@@ -747,7 +747,7 @@ function readRows(): Row[] {
     ],
     [
       'Unanswered `confirm` requests of a watch',
-      count(sourceConstant('src/watch/watch-confirmer.ts', 'pendingMax')),
+      count(sourceConstant('libs/reads/src/watch/watch-confirmer.ts', 'pendingMax')),
       error('OVERLOADED', 'confirmations'),
     ],
     [
@@ -890,7 +890,7 @@ function nodeRows(): Row[] {
   const planner = 'libs/projection/src/cut/cut-planner.ts';
   const search = 'src/command/leader-wait-queue.ts';
   const renewals = 'src/command/renewal-batcher.ts';
-  const watches = 'src/watch/session/watch-concurrency-limits.ts';
+  const watches = 'src/watch/watch-concurrency-limits.ts';
   const renewalBytes = bytes(sourceConstant(renewals, 'waitingBytesMax'));
   const freeBytes = sourceConstant('libs/raft/src/storage/wal/open-node-log.ts', 'FREE_BYTES_MIN');
   return [
@@ -978,7 +978,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Wait for a client to acknowledge the end of a snapshot',
-      `${sourceConstant('src/watch/session/watch-sessions.ts', 'readMsPerMessageMax')} ms per unacknowledged message`,
+      `${sourceConstant('libs/reads/src/watch/session/watch-sessions.ts', 'readMsPerMessageMax')} ms per unacknowledged message`,
       'The next snapshot begins',
     ],
     [
@@ -993,7 +993,7 @@ function nodeRows(): Row[] {
     ],
     [
       'Concurrent replays for watches and `Catchup`',
-      count(sourceConstant('src/events/event-source.ts', 'cachedReplaysMax') - 1),
+      count(sourceConstant('libs/reads/src/entries/event-source.ts', 'cachedReplaysMax') - 1),
       `Waits as above, then ${error('OVERLOADED', 'replaysMax')}`,
     ],
     [

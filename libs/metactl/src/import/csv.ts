@@ -4,7 +4,7 @@
  */
 import { pipeline, Readable } from 'node:stream';
 import { CsvError, parse, type Options } from 'csv-parse';
-import { parse as parseSync } from 'csv-parse/sync';
+import * as csvSync from 'csv-parse/sync';
 import { UsageError } from '@metad/terminal/errors.js';
 import {
   chooseHeader,
@@ -71,10 +71,10 @@ function readAsHeader(lines: readonly TextEntry[], dialect: Dialect): (TableRow 
   const builder = new RowBuilder(dialect);
   let row: TableRow;
   try {
-    const [cells = []] = parseSync(builder.addLines(lines), { ...optionsOf(dialect), to: 1 });
+    const [cells = []] = csvSync.parse(builder.addLines(lines), { ...optionsOf(dialect), to: 1 });
     row = builder.takeRow(cells);
   } catch (error) {
-    if (error instanceof CsvError || error instanceof UsageError) return null;
+    if (error instanceof csvSync.CsvError || error instanceof UsageError) return null;
     throw error;
   }
   const [, ...later] = row.text.split(separator);
