@@ -32,7 +32,7 @@ export interface ReadModelParkedNamespace {
   readonly namespace: string;
   /** The number of events that wait. */
   readonly events: number;
-  /** The latest failure. `skip` accepts it. */
+  /** The latest failure. `skip` accepts it, even if the failure is a call that hangs. */
   readonly lastError: ReadModelError;
   /** Set if the live tables have all events of the namespace, and only the running job lacks some. */
   readonly isOnlyInJob?: true;
@@ -69,7 +69,10 @@ export interface ReadModelStatus {
   readonly lastError: ReadModelError | null;
   /** The parked namespaces, if there are any. The state is then `failing`. */
   readonly parked?: readonly ReadModelParkedNamespace[];
-  /** Only with `parked`: the state of the model for all other namespaces. */
+  /**
+   * Only with `parked`: the state of the model for all other namespaces. If that is `failing` too,
+   * `lastError` is the error that stops them. Otherwise it is the oldest error of a parked namespace.
+   */
   readonly stateOfOthers?: ReadModelStatus['state'];
   /**
    * The first ten tables outside the model's schema that were changed with the live tables since their
