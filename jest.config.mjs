@@ -11,6 +11,11 @@ const libraries = Object.entries(paths).map(([name, [path]]) => [
   `<rootDir>/${path.replace('*', '$1.ts')}`,
 ]);
 
+const compile = (module) => [
+  '@swc/jest',
+  { swcrc: false, module, jsc: { ...jsc, baseUrl: undefined } },
+];
+
 /** Jest loads ES modules only with an experimental flag of Node, so these packages are compiled too. */
 const ES_MODULE_PACKAGES = ['@nestjs', '@metad', 'jose', 'oidc-provider'];
 
@@ -23,7 +28,9 @@ export const common = {
     '^(\\.{1,2}/.*)\\.js$': ['$1.js', '$1.ts'],
   },
   transform: {
-    '\\.(ts|m?js)$': ['@swc/jest', { swcrc: false, jsc: { ...jsc, baseUrl: undefined } }],
+    // An index file loads each module at its first use, so a suite loads only a part of a library.
+    '/(libs|src)/.*index\\.ts$': compile({ lazy: { patterns: ['.'] } }),
+    '\\.(ts|m?js)$': compile(),
   },
   transformIgnorePatterns: [`/node_modules/(?!(${ES_MODULE_PACKAGES.join('|')})/)`],
   // In Jest's sandbox, every other global name is looked up through a slow interceptor.

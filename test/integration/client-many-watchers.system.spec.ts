@@ -6,7 +6,7 @@ import { connect, headers, type NatsConnection } from '@nats-io/transport-node';
 import { connect as connectOld } from 'nats';
 import { TestRequest } from '../../src/transport/testing/test-request.js';
 import { startBroker, type EmbeddedBroker } from '../../tools/dev-cluster/index.js';
-import { WatchService } from '@metad/reads';
+import type { WatchService } from '@metad/reads';
 import { FakeWatchLog } from '../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../src/watch/testing/watched-node.js';
 import { eventually, patienceMs } from '../fixtures/eventually.js';

@@ -15,7 +15,7 @@ import { PeerAdminClient } from '../../transport/nats/peer-admin-client.js';
 
 const roundMs = 200;
 const askMs = 1_000;
-const MANUAL = `"Clusters below level ${LOWEST_SERVED_LEVEL}" in docs/operations/upgrading.md`;
+const MANUAL = '"Clusters below level 11" in docs/operations/upgrading.md';
 
 /**
  * Brings a cluster whose feature level is below `LOWEST_SERVED_LEVEL` up to that level. Until then

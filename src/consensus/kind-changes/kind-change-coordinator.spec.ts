@@ -18,10 +18,10 @@ it('resumes a pending change only when the feature level has been raised', async
   );
   coordinator.start();
   const state = { incarnation: 'i', began: { partitions: 1 } };
-  directory.update({ ...state, featureLevel: 9 });
+  directory.update({ ...state, featureLevel: 10 });
   await clock.advance(1_000);
   expect(asked).toEqual([]);
-  directory.update({ ...state, featureLevel: 10 });
+  directory.update({ ...state, featureLevel: 11 });
   await clock.advance(100);
   expect([asked, warnings]).toEqual([['disk'], []]);
 });

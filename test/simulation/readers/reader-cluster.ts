@@ -16,7 +16,7 @@ import {
 } from '@metad/state-machine';
 import { ReaderTable } from '../../../libs/state-machine/src/readers/reader-table.js';
 import { TestRequest } from '../../../src/transport/testing/test-request.js';
-import { WatchService } from '@metad/reads';
+import type { WatchService } from '@metad/reads';
 import { FakeWatchLog } from '../../../src/watch/testing/fake-watch-log.js';
 import { WatchTestNode } from '../../../src/watch/testing/watched-node.js';
 

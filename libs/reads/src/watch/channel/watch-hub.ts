@@ -8,7 +8,7 @@ import { PartitionReaders } from './partition-readers.js';
 import { WatchChannel, type BehindListener } from './watch-channel.js';
 import { erasureMatchesFilter, partitionsForFilter, type WatchFilter } from '@metad/kinds/queries';
 import type { EncodedChange } from '../encoded-change.js';
-import { WatchMessageEncoder } from '../watch-message-encoder.js';
+import type { WatchMessageEncoder } from '../watch-message-encoder.js';
 import type { ErrorLogger, WatchPartitionStatusSource } from '../watch-ports.js';
 import type { Watcher } from '../session/watcher.js';
 
