@@ -98,8 +98,9 @@ export interface ReadModelReport {
   readonly firstDifferences: readonly RowDifference[];
   /** Why the live tables were not compared at the job's position, or null if they were. */
   readonly notCompared: string | null;
-  /** The number of skipped entries that the job has passed, and the first of them. */
+  /** The number of log entries in which the job has skipped a command. */
   readonly skippedEntries: number;
+  /** Up to ten of those commands. A command of an erased record is not listed. */
   readonly firstSkipped: readonly ReadModelError[];
   /** Only in a report that release 0.10 has stored. A job that writes outside its schema now fails. */
   readonly outsideTables?: readonly string[];

@@ -28,6 +28,8 @@ export interface ReadModelOptions {
   /**
    * Makes the model read all namespaces. It registers in the client's own namespace, and receives the
    * erasure of a namespace in `onNamespaceErased`. Adding or removing the option needs a new version.
+   * The model's lag covers all partitions, and `metactl erase` finds the model whichever namespace it
+   * erases.
    *
    * A `records` model without it also reads all namespaces if that of its client is `_all`, but then
    * cannot register, so `metactl erase` and `metactl read-model` do not find it. Such a model keeps its
@@ -80,7 +82,9 @@ export interface ReadModelHandler {
   onErased?(erasure: Erasure, tables: Tables): Promise<void> | void;
   /**
    * Removes the rows of an erased namespace. Only a model with `over` receives this call, and needs the
-   * method with `needs: 'history'`. Each partition of a spread namespace causes a call.
+   * method with `needs: 'history'`. Each partition of a spread namespace causes a call. The call arrives in
+   * log order among the events, and a replay repeats it. `resume` calls the method for each namespace that
+   * was erased within the gap, before it delivers any later event.
    *
    * If the namespace is parked, the model afterwards deletes every row whose primary key has that
    * `namespace`. `handle` never receives the parked deletions, so this method must take the remaining rows
