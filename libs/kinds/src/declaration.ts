@@ -394,8 +394,8 @@ export interface KindDeclaration {
   /**
    * The parent kind, which may be any kind without `ttl`. `by` lists the fields that form the
    * parent's key. If `required` is set, a record cannot be created without its parent. The
-   * conditions need `required`. They run before those on references, and also while the parent is
-   * being deleted.
+   * conditions need `required`, and also run while the parent is being deleted. `whenSet` runs
+   * first, then `whenChanged`, and then the conditions on references.
    */
   readonly parent?: {
     readonly kind: string;

@@ -210,7 +210,7 @@ export class KindChangeCoordinator implements BackgroundTask {
   /**
    * Rejects a change as soon as its check shows that a node has no room for it. A check that runs
    * out of memory or disk space is rejected too, instead of being paused, because all writes must
-   * fit both declarations until it ends.
+   * fit both declarations until it ends. Such a rejection names no record, so its `count` is 0.
    */
   private async findExcess(tally: KindChangeTally): Promise<RejectedKindDeclarationChange | null> {
     const { progress, growths } = tally;

@@ -78,7 +78,10 @@ export interface ReconcilerOptions<
   readonly concurrency?: number | undefined;
   /** The time to live of the leadership, as in `elect`. */
   readonly ttlMs?: number | undefined;
-  /** The longest time after a successful call until the record is queued again. Default 10 minutes. */
+  /**
+   * The longest time after a successful call until the record is queued again. The resync comes at
+   * a random time in the second half of this period. Default 10 minutes.
+   */
   readonly resyncMs?: number | undefined;
   /** Time after which a call's signal aborts and the call counts as failed. Default: no limit. */
   readonly timeoutMs?: number | undefined;
