@@ -87,7 +87,10 @@ export class TrackedBackup {
     return status;
   }
 
-  /** If the backup is known to be damaged, the update repairs and verifies it. */
+  /**
+   * If the backup is known to be damaged, the update repairs and verifies it. If a replay has found
+   * the damage, only another replay can clear it.
+   */
   private async updateAndRepair(making: MakeBackupOptions): Promise<BackupStatus> {
     const { clock } = this.options;
     const known = await this.readDamage();

@@ -6,7 +6,8 @@ import type { KindRegistry } from '@metad/kinds/rules';
 
 /**
  * Maximum number of recently applied commands in a node's status report. Rejected commands are
- * counted separately, so that they stay visible when many commands succeed.
+ * counted separately, so that they stay visible when many commands succeed. The node keeps both
+ * only in memory.
  */
 export const maxCommandsPerStatusReport = 100;
 const refusalsMax = 50;

@@ -210,6 +210,8 @@ export class RebuildTask implements JobTask {
   /**
    * Returns the number of rows in which the replaced tables differed, or null if it is unknown. The
    * switch has already happened, so neither an error nor a cancellation here fails the job.
+   *
+   * An automatic rebuild does not count the rows, and nor does one of a paused or stopped projection.
    */
   private async countDifferingRows(checksums: RangeChecksums): Promise<number | null> {
     try {

@@ -22,7 +22,10 @@ export async function describeStrandedModels(
   );
 }
 
-/** Returns a warning for each `history` model, in any namespace, because a retention policy waits for none. */
+/**
+ * Returns a warning for each `history` model, in any namespace, because a retention policy waits for
+ * none. If it did, a model that has stopped would keep the history forever.
+ */
 export function describeModelsUnderPolicy(session: MetactlSession): Promise<string[]> {
   return describeReadModels(session, {}, ({ name, version, namespace, state, needs, behindMs }) => {
     if (needs === 'records') return null;
