@@ -78,6 +78,8 @@ export class NextSteps {
       ];
     }
     // Under systemd, install.sh refuses a fork. Nothing keeps kubectl from replacing the keys of another copy.
+    // The check ignores pods that are down, and cannot run if all are. The operator must then make sure
+    // that this is the right copy, and skip the check.
     return when(
       setup.target === 'kubernetes' && this.paths.includes(SECRETS_PATH),
       check('--copy-only'),

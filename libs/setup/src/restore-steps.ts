@@ -96,7 +96,10 @@ function renderRestoreCommand(setup: Setup, node: SetupNode, { from, at }: Resto
     : command;
 }
 
-/** The revision gives the claims and the job names that no earlier restore has used. */
+/**
+ * The steps delete the StatefulSet and let the chart restore into new claims, so the Helm release must
+ * still exist. The revision gives the claims and the job names that no earlier restore has used.
+ */
 export function listChartRestoreSteps(
   chart: ChartChange,
   { from, at }: Restore,

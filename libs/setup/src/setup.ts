@@ -24,6 +24,7 @@ const nodeSchema = z.strictObject({
   /** The name or IP address of the node's machine. An IPv6 address has no brackets. */
   host: z.string(),
   httpPort: z.int(),
+  /** Kubernetes ignores the `settings` and `jobSettings` of a single node. */
   settings: ownSettings,
   jobSettings: ownSettings,
 });
