@@ -176,7 +176,7 @@ describe('an event that is published to the application', () => {
     }
     const { bus } = await start(Sagas);
     await bus.publish(eventOf('Opened'));
-    expect([module.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
+    expect([testingModule.get(ApplicationHandlers).exist, seen]).toEqual([true, ['front']]);
   });
 
   /** Publishes an event as the delivery does. `result` stays undefined until the event is settled. */
@@ -232,7 +232,7 @@ describe('an event that is published to the application', () => {
         handlerOf(Opened, () => (others += 1)),
       );
       const reported = new Set();
-      module
+      testingModule
         .get(UnhandledExceptionBus)
         .subscribe(({ exception }) => reported.add(String(exception)));
       const delivery = deliver(bus);

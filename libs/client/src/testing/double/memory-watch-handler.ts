@@ -61,7 +61,9 @@ export class MemoryWatchHandler {
       slots: { watches: UNLIMITED, snapshots: UNLIMITED, replays: UNLIMITED },
       clock: state.lockClock,
       // An unexpected error fails the test that has met it.
-      logger: { error: ({ err }) => void Promise.reject(err as Error) },
+      logger: {
+        error: ({ err }) => void Promise.reject(new Error('a watch has failed', { cause: err })),
+      },
       readRemembered: async (partition) => state.machine(partition).erasures(),
     });
     this.sessions = this.engine.sessions;
