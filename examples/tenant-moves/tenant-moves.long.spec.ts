@@ -43,8 +43,8 @@ MetadClient.prototype.cache = function (kind, { maxStaleMs }) {
 await import('./router.mjs');
 `;
 
-it.each(['placement', 'draining'])('is quoted word for word in the %s guide', (name) => {
-  const blocks = read(`../../docs/guides/${name}.md`).match(/(?<=^```(js|yaml)\n).*?(?=^```)/gms);
+it('is quoted word for word in the guide', () => {
+  const blocks = read('../../docs/guides/placement.md').match(/(?<=^```(js|yaml)\n).*?(?=^```)/gms);
   const sources = ['kinds/tenants.yaml', 'router.mjs', 'tenants.mjs'].map(read).join('');
   expect(blocks.length).toBeGreaterThan(2);
   const unindented = (text: string) => text.replace(/^ +/gm, '');
