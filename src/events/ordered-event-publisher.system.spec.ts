@@ -294,10 +294,12 @@ describe('an event that is published to the application', () => {
 
   it('has a class in @metad/server if its kind is built in', async () => {
     await start();
+    // A class registers itself when its module loads, which in tests happens at its first use.
+    const classes = { ...server };
     const events = BUILT_IN_DECLARATIONS.flatMap(({ kind, events }) =>
       Object.keys(events).map((type) => eventOf(type, kind)),
     );
     expect(events.length).toBeGreaterThan(0);
-    for (const event of events) expect(event.constructor).toBe(Reflect.get(server, event.type));
+    for (const event of events) expect(event.constructor).toBe(classes[event.type]);
   });
 });
