@@ -31,9 +31,10 @@ const readGuide = (page) => readFileSync(join(root, 'docs/operations', page), 'u
 /** These pages run first and last. They need the first table, remove history, or lose nodes. */
 const FIRST = ['rebuild.md'];
 const LAST = ['runbook.md', 'retention.md', 'members.md', 'backup-and-recovery.md'];
-/** The commands of production.md and maintenance.md need the machines that their own suite boots. */
+/** These pages need machines, an application with a read model, or an earlier release, which other suites have. */
+const ELSEWHERE = ['production.md', 'maintenance.md', 'read-models.md', 'upgrading.md'];
 const OTHERS = readdirSync(join(root, 'docs/operations')).filter(
-  (page) => ![...FIRST, ...LAST, 'production.md', 'maintenance.md'].includes(page),
+  (page) => ![...FIRST, ...LAST, ...ELSEWHERE].includes(page),
 );
 
 /** The page on backups begins with the emergencies, which need a backup and lose nodes. */
