@@ -8,6 +8,7 @@ import { createHash } from 'node:crypto';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { withLock } from '../../src/cli/bin/prepare.mjs';
 import { buildMetactlPackage } from './metactl.mjs';
 import { about, releaseNotes, repository } from './package.mjs';
 import { buildServerPackage } from './server.mjs';
@@ -42,7 +43,8 @@ const MAKERS = {
    */
   async client(folder) {
     mkdirSync(folder, { recursive: true });
-    const made = pack(join(repository, 'libs/client'), folder);
+    const source = join(repository, 'libs/client');
+    const made = withLock(source, () => pack(source, folder));
     unpack(join(folder, made), folder);
     rmSync(join(folder, made));
     copyFileSync(join(repository, 'LICENSE'), join(folder, 'LICENSE'));

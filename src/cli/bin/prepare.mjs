@@ -59,10 +59,8 @@ function isBuilt(root) {
   return existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint(root);
 }
 
-/**
- * Runs `work` under a lock, because two concurrent installations would delete each other's files.
- */
-function withLock(root, work) {
+/** Runs `work` under the lock of a folder, because two concurrent builds would delete each other's files. */
+export function withLock(root, work) {
   const name = createHash('sha256').update(root).digest('hex').slice(0, 16);
   const claim = join(tmpdir(), `metad-prepare-${name}`);
   for (let waits = 0; !tryLock(claim); waits += 1) {
@@ -71,7 +69,7 @@ function withLock(root, work) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 250);
   }
   try {
-    work();
+    return work();
   } finally {
     rmSync(claim, { force: true });
   }
