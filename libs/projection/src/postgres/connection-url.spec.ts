@@ -85,6 +85,8 @@ it.each([
   ['/d?channel_binding=require&host=/run/pg', 'channel_binding=require needs TLS'],
   ['a/d?ssl_min_protocol_version=1.3', 'ssl_min_protocol_version must be one of'],
   ['a/d?service=prod', 'cannot honour service'],
+  ['a/d?dbname=other', 'cannot honour dbname'],
+  ['a?dbname=other', 'cannot honour dbname'],
 ])('rejects %s', (rest, message) => {
   expect(() => parseConnectionTargets(`postgres://${rest}`, {})).toThrow(message);
 });
@@ -106,6 +108,11 @@ it.each([
   expect(() => parseConnectionTargets('postgres://a/d', { [variable]: value })).toThrow(
     `cannot honour ${variable}; remove it`,
   );
+});
+
+it.each(['a/d?dbname=d', 'a/d?dbname='])('accepts %s, which names one database', (rest) => {
+  const [{ config }] = parseConnectionTargets(`postgres://${rest}`, {});
+  expect(config.connectionString).toMatch(/^postgres:\/\/\/d\?/);
 });
 
 it('limits the versions of TLS', () => {

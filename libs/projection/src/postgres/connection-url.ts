@@ -69,6 +69,12 @@ export function parseConnectionTargets(
     );
   }
   rejectIgnoredParameters(parameters, environment);
+  // node-postgres takes the database only from the path, whereas libpq prefers `dbname`.
+  if (parameters.has('dbname') && `/${parameters.get('dbname')}` !== path) {
+    throw invalidUrl(
+      "metad cannot honour dbname; remove it, and name the database in the URL's path",
+    );
+  }
   const hosts = hostsOf(authority, parameters);
   const requestedMode = sslModeOf(parameters, environment);
   if (!TLS_ATTEMPTS.has(requestedMode)) {
