@@ -372,7 +372,9 @@ describe('a kind that is removed', () => {
       } finally {
         await peer.stop();
       }
-      if (job) await projections.jobs.resume(job.jobId);
+      // The periodic save of the job's progress may already have found it deleted, and ended it.
+      const ignoreEnded = (error) => expect(error).toMatchObject({ code: 'NOT_FOUND' });
+      if (job) await projections.jobs.resume(job.jobId).catch(ignoreEnded);
       // The node cannot tell the removal from a loss of the table, so it builds the table again.
       await eventually('the table is back', async () => (await pools()).length === 1);
       expect(await findTable()).not.toEqual(dropped);

@@ -301,8 +301,8 @@ describe('jobs that start together', () => {
     node.work(2, 20);
     await startAll((name, group) => jobs().verify(name, group));
     await expectEqual();
-    // Each partition is replayed for the current records, for the history, and to check its log.
-    expect(node.replayed.machines).toBe(6);
+    // Each partition is replayed for the current records, and once for both the history and the check of its log.
+    expect(node.replayed.machines).toBe(4);
     for (const name of NAMES) await node.projections.resume(name);
   });
 
