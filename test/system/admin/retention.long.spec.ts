@@ -145,9 +145,13 @@ describe('retention and erasure through metactl', () => {
       'exit 0: History is kept for 30d, up to 100 log entries per partition.\n',
     );
     await Promise.all(Array.from({ length: 200 }, (_, at) => place('acme', `cell-${at}`)));
+    // The retries of a slow burst are log entries too, and can displace all of its changes.
+    await place('acme', 'last');
     await eventually('the SQL history is trimmed', async () => {
       const count = (await historyOf('acme')).length;
-      return count > 1 && count <= 101;
+      expect(count).toBeGreaterThan(1);
+      expect(count).toBeLessThanOrEqual(101);
+      return true;
     });
     await eventually('the metrics show the policy and no lag', async () => {
       expect(await metric('metad_retention_keep_seconds')).toBe(30 * 86_400);

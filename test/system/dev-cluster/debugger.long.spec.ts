@@ -20,8 +20,8 @@ afterAll(async () => {
   rmSync(data, { recursive: true });
 });
 
-it('stops a node at a breakpoint, as CONTRIBUTING.md shows, and maps it to the source', async () => {
-  const [, program] = /npm start -- .*--program (\S+)/.exec(read('CONTRIBUTING.md'));
+it('stops a node at a breakpoint, as test/README.md shows, and maps it to the source', async () => {
+  const [, program] = /npm start -- .*--program (\S+)/.exec(read('test/README.md'));
   const port = await testPort();
   const flags = `--nodes 1 --partitions 1 --http-port 0 --nats-port ${port}`.split(' ');
   cluster = new ProcessUnderTest(
