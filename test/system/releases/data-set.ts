@@ -213,6 +213,40 @@ const serverKind = {
   },
 };
 
+const hallKind = {
+  kind: 'hall',
+  about: 'Halls, which may have fewer seats than their guests use',
+  key: ['hall'],
+  fields: {
+    seats: { type: 'integer', min: 0 },
+    free: { type: 'integer', remainderOf: 'seats', allowsDeficit: true },
+  },
+};
+
+const guestKind = {
+  kind: 'guest',
+  about: 'Guests, whom metad seats and sends off',
+  key: ['name'],
+  references: [{ kind: 'hall', by: ['hall'] }],
+  consumes: 'hall.free',
+  commandsOnly: ['create'],
+  fields: {
+    hall: { type: 'id' },
+    host: { type: 'text', commandsOnly: true },
+    leavesAt: { type: 'time', optional: true },
+  },
+  commands: {
+    SeatGuest: {
+      effect: 'create',
+      input: { until: { type: 'time' } },
+      set: { host: 'actor', leavesAt: 'input.until' },
+      choose: { hall: { sort: '-free' } },
+      event: 'GuestSeated',
+    },
+    EndVisit: { at: 'self.leavesAt', set: { leavesAt: null }, event: 'VisitEnded' },
+  },
+};
+
 const keyFileOf = (cluster: Cluster): string => join(cluster.nodes.folder, 'field-keys');
 const addFieldKey = (cluster: Cluster): void =>
   appendFileSync(keyFileOf(cluster), `${generateFieldKey().line}\n`);
@@ -292,6 +326,11 @@ export async function storeDataSet(
     await applyKind(vaultKind, serverKind);
     await cluster.nodes.settled();
     await storeLevel11Records(prod);
+  }
+  if (featureLevel >= 12) {
+    await applyKind(hallKind, guestKind);
+    await cluster.nodes.settled();
+    await storeLevel12Records(client.in('gathered'), sendIn('gathered'));
   }
   await applyKind(firstGpuPool);
   await cluster.metactl(release, 'quota set small --records 1 --watches 7');
@@ -523,6 +562,19 @@ async function storeLevel11Records(send: Send): Promise<void> {
   await send('PutVault', { vault: 'main' });
   for (const name of ['a', 'b']) await send('PutServer', { vault: 'main', name, role: 'standby' });
   await send('PromoteServer', { vault: 'main', name: 'a' });
+}
+
+/** Leaves choices, a deficit, a due command that has been sent, and one whose time has not come. */
+async function storeLevel12Records(client: MetadClient, send: Send): Promise<void> {
+  const after = (ms: number): string => new Date(Date.now() + ms).toISOString();
+  await send('PutHall', { hall: 'east', seats: 2 });
+  await send('SeatGuest', { name: 'ann', until: after(dayMs) });
+  await send('SeatGuest', { name: 'bob', until: after(0) });
+  await send('PatchHall', { hall: 'east', seats: 1 });
+  await eventually('the visit has ended', async () => {
+    const { item } = await client.query('GetGuest', { name: 'bob' });
+    return !item.data.leavesAt;
+  });
 }
 
 /** Writes until every partition, including partition 0, has a snapshot and an archive everywhere. */

@@ -90,6 +90,12 @@ const level11Lists: typeof lists = [
   ['GetHistory', { kind: 'server', id: 'main/a' }],
 ];
 
+const level12Lists: typeof lists = [
+  ['ListHalls', {}],
+  ['ListGuests', {}],
+  ['GetHistory', { kind: 'guest', id: 'bob' }],
+];
+
 /** Reads the records, their history and the lists of every namespace through a client. */
 export async function observeQueries(root: MetadClient, data: DataSet): Promise<Observations> {
   const seen: Observations = {};
@@ -125,6 +131,8 @@ export async function observeQueries(root: MetadClient, data: DataSet): Promise<
       for (const [query, params] of level7Lists) await list(query, params);
       if (data.featureLevel >= 8) await list('ListContracts', {});
       if (data.featureLevel >= 9) await list('GetHistory', { kind: 'queue', id: 'a' });
+      if (data.featureLevel >= 12)
+        for (const [query, params] of level12Lists) await list(query, params);
       seen['revealed account'] = await client.kind(accountKind).reveal('ann');
       expect(seen['revealed account']).toMatchObject({ data: { email: 'ann@example.com' } });
     }
@@ -143,6 +151,7 @@ export async function observeSql(cluster: Cluster, data: DataSet): Promise<Obser
   if (data.featureLevel >= 8) recordViews.push('contract');
   if (data.featureLevel >= 9) recordViews.push('queue');
   if (data.featureLevel >= 11) recordViews.push('vault', 'server');
+  if (data.featureLevel >= 12) recordViews.push('hall', 'guest');
   const rowsOf = (source: string) => cluster.sql(`SELECT * FROM ${source} v ORDER BY v::text`);
   const seen: Observations = {};
   const level3Views = data.featureLevel >= 3 ? ['cert', '_lock', 'history_horizon'] : [];

@@ -56,6 +56,7 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
   const hasLevel7 = Number(featureLevel) >= 7;
   const hasLevel8 = Number(featureLevel) >= 8;
   const hasLevel11 = Number(featureLevel) >= 11;
+  const hasLevel12 = Number(featureLevel) >= 12;
   const isNewest = releaseName === newestRelease.name;
   const missing = missingHistory(commit) ?? missingServers;
 
@@ -358,6 +359,23 @@ for (const { name: releaseName, commit, featureLevel } of testedReleases) {
         const version = await versionOfVault();
         await client.command('DeleteServer', server);
         expect(await versionOfVault()).toBeGreaterThan(version);
+      });
+
+    if (hasLevel12)
+      it('still chooses, keeps a deficit, closes the creation and sends due commands', async () => {
+        const gathered = client.in('gathered');
+        const guest = { name: 'cy', until: new Date().toISOString() };
+        const seat = () => gathered.command('SeatGuest', guest, { meta: { actor: 'host' } });
+        await expect(seat()).rejects.toMatchObject({ details: { rule: 'no-target' } });
+        await gathered.command('PutHall', { hall: 'west', seats: 1 });
+        await expect(
+          gathered.command('PutGuest', { name: 'cy', hall: 'west', host: 'forged' }),
+        ).rejects.toMatchObject({ details: { rule: 'commands-only' } });
+        expect(await seat()).toMatchObject({ record: { data: { hall: 'west', host: 'host' } } });
+        await eventually('the visit has ended', async () => {
+          const { item } = await gathered.query('GetGuest', { name: 'cy' });
+          return !item.data.leavesAt;
+        });
       });
 
     if (hasLevel3)
