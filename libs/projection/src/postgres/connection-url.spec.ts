@@ -110,10 +110,13 @@ it.each([
   );
 });
 
-it.each(['a/d?dbname=d', 'a/d?dbname='])('accepts %s, which names one database', (rest) => {
-  const [{ config }] = parseConnectionTargets(`postgres://${rest}`, {});
-  expect(config.connectionString).toMatch(/^postgres:\/\/\/d\?/);
-});
+it.each(['a/d?dbname=d', 'a/d?dbname=', 'a/d%20e?dbname=d%20e'])(
+  'accepts %s, which names one database',
+  (rest) => {
+    const [{ config }] = parseConnectionTargets(`postgres://${rest}`, {});
+    expect(config.connectionString).toContain(`postgres://${rest.slice(1)}`);
+  },
+);
 
 it('limits the versions of TLS', () => {
   const [{ config }] = parseConnectionTargets('postgres://a/d?ssl_min_protocol_version=tlsv1.2', {

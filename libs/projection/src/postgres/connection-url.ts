@@ -4,6 +4,7 @@
  * cannot be honoured is rejected. All other parts of the URL are passed to node-postgres unchanged.
  */
 import { readFileSync } from 'node:fs';
+import { unescape } from 'node:querystring';
 import type { ConnectionOptions, SecureVersion } from 'node:tls';
 import { IGNORED_PARAMETERS } from './ignored-parameters.js';
 import { DatabaseMisconfiguredError } from './sql-database.js';
@@ -70,9 +71,9 @@ export function parseConnectionTargets(
   }
   rejectIgnoredParameters(parameters, environment);
   // node-postgres takes the database only from the path, whereas libpq prefers `dbname`.
-  if (parameters.has('dbname') && `/${parameters.get('dbname')}` !== path) {
+  if (parameters.has('dbname') && `/${parameters.get('dbname')}` !== unescape(path)) {
     throw invalidUrl(
-      "metad cannot honour dbname; remove it, and name the database in the URL's path",
+      "metad cannot honour dbname; remove it, because only the URL's path names the database",
     );
   }
   const hosts = hostsOf(authority, parameters);
