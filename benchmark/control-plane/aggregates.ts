@@ -40,7 +40,7 @@ export async function aggregates(options: VersusOptions): Promise<FigureReport> 
     ...(options.rounds && { rounds: options.rounds }),
   };
   const directory = ensureFolder(options, 'metad');
-  const servers = await startMetad({ ...options, isGathered: true, directory });
+  const servers = await startMetad({ ...options, directory });
   const connection = { servers: servers.natsUrl, namespace: 'busy', timeoutMs: 60_000 };
   const metad = await MetadClient.connect(connection);
   try {

@@ -73,7 +73,6 @@ export async function choices(options: VersusOptions, folder: string): Promise<F
   const rounds = options.rounds ?? (options.quick ? 1 : 5);
   const servers = await startMetad({
     ...options,
-    isGathered: true,
     directory: ensureFolder(options, 'metad'),
   });
   const metad = await MetadClient.connect({

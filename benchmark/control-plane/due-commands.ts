@@ -5,7 +5,7 @@ import type { NodeReport } from '@metad/contract/node-report';
 import { eventually } from '../../test/cluster/process/child.js';
 import { median } from '../load/rounds.js';
 import type { VersusOptions } from '../measures/versus.js';
-import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { raiseQuota, startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { fillInBatches, sumOfTerms } from './filled-kinds.js';
@@ -27,7 +27,7 @@ const TIMER = {
 /** Measures the lateness of due commands, on an idle cluster and beside a backlog in the same partition. */
 export async function dueCommands(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? 50_000 : 1_000_000;
-  const servers = await startMetad({ ...options, partitions: 1, isGathered: true });
+  const servers = await startMetad({ ...options, partitions: 1 });
   const quiet = await MetadClient.connect({
     servers: servers.natsUrl,
     namespace: 'quiet',
@@ -66,7 +66,7 @@ async function measureBacklog(
   records: number,
 ): Promise<Figure[]> {
   const busy = quiet.in('busy');
-  await quiet.admin('quota.set', { namespace: 'busy', quota: { records: 2 * records } });
+  await raiseQuota(servers, 'busy', records);
   await quiet.admin('cluster.pause-writes', { due: true });
   const deadline = new Date().toISOString();
   await fillInBatches(busy, 'PutTimer', records, (batch, at) => ({

@@ -12,12 +12,7 @@ import { cpuByComponent } from '../load/cpu-breakdown.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import { planLoads } from '../measures/transactions.js';
 import type { VersusOptions } from '../measures/versus.js';
-import {
-  startMetad,
-  type MetadServers,
-  LAYOUTS,
-  type MetadOptions,
-} from '../peers/metad/servers.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { startFilledLoad } from './load.js';
@@ -38,9 +33,8 @@ const PLACEMENT_TIMES = `SELECT greatest(updated_at, written_at) AS at FROM work
 /** Runs examples/control-plane on the trace in `folder`, or on a generated one. */
 export async function example(options: VersusOptions, folder: string): Promise<FigureReport> {
   const trace = loadTrace(folder, options.quick);
-  const gathered = { ...options, ...LAYOUTS.gathered };
   const rows = await withCluster(
-    gathered,
+    options,
     'backlog',
     async (cluster, servers): Promise<Figure[]> => {
       const { times, cpu } = await placeBacklog(cluster, servers, trace);
@@ -67,7 +61,7 @@ export async function example(options: VersusOptions, folder: string): Promise<F
     { name: 'PostgreSQL', value: plain, unit: 'per second' },
     { name: 'ratio to PostgreSQL', value: Number(rows[0]?.value) / plain, unit: 'ratio' },
   );
-  const counts = await withCluster(gathered, 'kills', (cluster) =>
+  const counts = await withCluster(options, 'kills', (cluster) =>
     replayWithKills(cluster, trace, 128),
   );
   rows.push(...Object.entries(counts).map(([name, value]) => ({ name, value, unit: 'workloads' })));
@@ -78,7 +72,7 @@ const rateOf = (times: readonly number[]): number =>
   Math.round((1_000 * (times.length - 1)) / (Number(times.at(-1)) - Number(times[0])));
 
 async function withCluster<Result>(
-  options: VersusOptions & Pick<MetadOptions, 'isGathered'>,
+  options: VersusOptions,
   name: string,
   work: (cluster: TraceCluster, servers: MetadServers) => Promise<Result>,
 ): Promise<Result> {

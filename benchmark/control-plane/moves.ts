@@ -62,7 +62,7 @@ export async function moves(options: VersusOptions): Promise<FigureReport> {
 
 async function measureMetad(options: VersusOptions, timing: Timing): Promise<Figure[]> {
   const directory = ensureFolder(options, 'metad');
-  const servers = await startMetad({ ...options, isGathered: true, directory });
+  const servers = await startMetad({ ...options, directory });
   const connection = { servers: servers.natsUrl, namespace: 'bench', timeoutMs: 60_000 };
   const metad = await MetadClient.connect(connection);
   const handles = {

@@ -31,7 +31,6 @@ export async function withBillServers<T>(
 ): Promise<T> {
   const servers = await startMetad({
     ...options,
-    isGathered: true,
     projections: false,
     kind: 'resource',
     environment: { METAD_INBOX_PREFIX: '_INBOX.{namespace}' },

@@ -3,7 +3,7 @@ import { PostgresServer } from '../../test/cluster/process/postgres-server.js';
 import { ensureFolder } from '../load/system-under-test.js';
 import type { VersusOptions } from '../measures/versus.js';
 import { declarations } from '../peers/metad/records.js';
-import { LAYOUTS, startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { connectBackEnd, createRecord, INBOX_PREFIXES } from './clients.js';
@@ -28,12 +28,12 @@ export async function customers(options: VersusOptions): Promise<FigureReport> {
 
 async function withCluster(
   options: VersusOptions,
-  layout: keyof typeof LAYOUTS,
+  layout: 'gathered' | 'spread',
   measure: (servers: MetadServers) => Promise<Figure[]>,
 ): Promise<Figure[]> {
   const servers = await startMetad({
     ...options,
-    ...LAYOUTS[layout],
+    isSpread: layout === 'spread',
     place: layout === 'gathered' ? 0 : 1,
     directory: ensureFolder(options, layout),
     projections: false,

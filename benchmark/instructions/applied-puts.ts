@@ -14,41 +14,29 @@ import { benchRecords, namespace } from '../peers/metad/records.js';
 const PUTS_PER_MS = 5;
 
 /**
- * The applied entries from which one of three nodes writes rows under the load `commands@256`. The
- * node leads three of eight partitions. Each record is put once, and then records are put at random.
+ * The applied entries from which a leader writes rows under the load `commands@256`.
+ * Each record is put once, and then records are put at random.
  */
 export class AppliedPuts {
-  readonly partitions = [1, 2, 3].map(asPartitionId);
-  readonly records = 3_750;
-  private readonly logs = new Map(this.partitions.map((one) => [one, [] as AppliedEntry[]]));
-  private readonly inOrder: AppliedEntry[] = [];
+  readonly partition = asPartitionId(1);
+  readonly records = 10_000;
+  private readonly log: AppliedEntry[] = [];
 
   constructor(count: number) {
+    const { partition, records, log } = this;
     const random = seededRandom(7);
     const current = new Map<number, StoredRecord | null>();
     for (let put = 0; put < count; put += 1) {
-      const record = put < this.records ? put : random.below(this.records);
-      const partition = this.partitions[record % this.partitions.length]!;
-      const log = this.logs.get(partition)!;
-      const index = asLogIndex(log.length + 1);
+      const record = put < records ? put : random.below(records);
+      const index = asLogIndex(put + 1);
       const entry = entryOf(put, record, { partition, index }, current.get(record) ?? null);
       current.set(record, entry.changes[0]!.after);
       log.push(entry);
-      this.inOrder.push(entry);
     }
   }
 
-  /** Returns a partition's last log index after the first `puts` puts. */
-  head(partition: PartitionId, puts: number): LogIndex {
-    for (let put = puts - 1; put >= 0; put -= 1) {
-      const entry = this.inOrder[put]!;
-      if (entry.partition === partition) return entry.index;
-    }
-    return asLogIndex(0);
-  }
-
-  async read(partition: PartitionId, after: LogIndex, entriesMax: number): Promise<AppliedEntry[]> {
-    return this.logs.get(partition)!.slice(after, after + entriesMax);
+  async read(_: PartitionId, after: LogIndex, entriesMax: number): Promise<AppliedEntry[]> {
+    return this.log.slice(after, after + entriesMax);
   }
 }
 

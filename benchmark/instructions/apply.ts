@@ -17,18 +17,11 @@ import { namespace } from '../peers/metad/records.js';
 import { loadToExecute } from './loads.js';
 import { PREPARED_OPERATIONS, reportProgress } from './operation-counts.js';
 
-const PARTITIONS = 8;
 const COMMANDS_PER_MS = 20;
 const START_TIME = 1_800_000_000_000;
 
-/** A log entry, and the replica that is to apply it. */
-interface Operation {
-  readonly machine: PartitionStateMachine;
-  readonly entry: Entry;
-}
-
 const load = loadToExecute();
-const { isGathered } = load;
+let lastIndex = 0;
 let appliedCount = 0;
 const elapsedMsAt = (sequence: number): number => Math.floor(sequence / COMMANDS_PER_MS);
 
@@ -39,51 +32,45 @@ const ring = new EntryRing(
   () => elapsedMsAt(appliedCount),
 );
 
-const replicas = Array.from({ length: isGathered ? 1 : PARTITIONS }, (_, at) => ({
-  lastIndex: 0,
-  machine: new PartitionStateMachine({
-    partition: asPartitionId(at + 1),
-    registry: BUILT_IN_KINDS,
-    hashSeed: at + 1,
-    sink: (entry) => ring.push(entry, 2_048),
-  }),
-}));
-type Replica = (typeof replicas)[number];
+const machine = new PartitionStateMachine({
+  partition: asPartitionId(1),
+  registry: BUILT_IN_KINDS,
+  hashSeed: 1,
+  sink: (entry) => ring.push(entry, 2_048),
+});
 
 function stampAt(sequence: number): LogEntryHeaderFields {
   const monotonic = elapsedMsAt(sequence);
   return { time: asLogTime(START_TIME + monotonic), monotonic, level: FEATURE_LEVELS.length };
 }
 
-function append(replica: Replica, bytes: Uint8Array): Operation {
+function append(bytes: Uint8Array): Entry {
   // A follower receives the bytes as a plain array, not as a `Buffer`.
   const data = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  replica.lastIndex += 1;
-  const index = asLogIndex(replica.lastIndex);
-  const entry: Entry = { index, term: asRaftTerm(1), kind: 'command', data, change: null };
-  return { machine: replica.machine, entry };
+  lastIndex += 1;
+  return { index: asLogIndex(lastIndex), term: asRaftTerm(1), kind: 'command', data, change: null };
 }
 
 function declareKind(written: Record<string, unknown>): void {
-  const before = (replicas[0] as Replica).machine.kinds;
+  const before = machine.kinds;
   const after = decideKindCommand(before, { type: 'ApplyKind', written });
   const data = encodeJsonLogEntry('kinds', stampAt(0), diffAppliedKinds(before, after));
-  for (const replica of replicas) replica.machine.apply(append(replica, data).entry, undefined);
+  machine.apply(append(data), undefined);
 }
 
-function prepareWrite(sequence: number): Operation {
+function prepareWrite(sequence: number): Entry {
   const stamp = stampAt(sequence);
   const hex = stamp.time.toString(16).padStart(12, '0');
   const counter = (sequence % COMMANDS_PER_MS).toString(16).padStart(3, '0');
   const commandId = `${hex.slice(0, 8)}-${hex.slice(8)}-7${counter}-8c3e-5f1a9b07d2e4`;
-  const { record, request } = load.writeAt(sequence);
+  const { request } = load.writeAt(sequence);
   const { command } = request;
   const body = Buffer.from(JSON.stringify({ commandId, namespace, ...request }));
-  const bytes = encodeCommandLogEntry({ namespace, command, isGathered, body, ...stamp });
-  return append(replicas[record % replicas.length] as Replica, bytes);
+  const bytes = encodeCommandLogEntry({ namespace, command, isGathered: true, body, ...stamp });
+  return append(bytes);
 }
 
-function execute({ machine, entry }: Operation): void {
+function execute(entry: Entry): void {
   const { outcome, duplicate } = machine.apply(entry, undefined) as ApplyResult;
   appliedCount += 1;
   if (outcome.accepted && outcome.changed && !duplicate) return;
@@ -92,11 +79,11 @@ function execute({ machine, entry }: Operation): void {
 
 for (const kind of load.kinds) declareKind(kind);
 for (let at = 0; at < load.inserts; at += 1) execute(prepareWrite(at));
-const operations = Array.from({ length: PREPARED_OPERATIONS }, (_, at) =>
+const entries = Array.from({ length: PREPARED_OPERATIONS }, (_, at) =>
   prepareWrite(load.inserts + at),
 );
-for (const operation of operations) {
-  execute(operation);
+for (const entry of entries) {
+  execute(entry);
   reportProgress(appliedCount - load.inserts);
 }
-console.log(`digests ${replicas.map(({ machine }) => machine.digest()).join(' ')}`);
+console.log(`digest ${machine.digest()}`);

@@ -7,10 +7,8 @@ import {
   createNatsSubjectBuilders,
   DEFAULT_API_LIMITS,
   loadKeyHashFunction,
-  parseGatheredNamespaces,
-  PartitionMap,
 } from '@metad/contract';
-import { commandIds, owners, tenantOf } from '../peers/metad/client.js';
+import { commandIds, partitionOfNamespace } from '../peers/metad/client.js';
 import { namespace } from '../peers/metad/records.js';
 import { loadToExecute } from './loads.js';
 import { MemoryBrokerSocket } from './memory-broker-socket.js';
@@ -24,7 +22,7 @@ const msPerRound = 25;
 const turnsPerReplyMax = 1_000;
 const INBOX = '_INBOX.bench.1';
 
-/** The requests that are outstanding together, in lists for each partition. */
+/** The requests that are outstanding together, in lists. */
 interface Round {
   readonly requests: number;
   readonly changes: number;
@@ -34,7 +32,6 @@ interface Round {
 const subjects = createNatsSubjectBuilders('metad.v1');
 const eventPrefix = `${subjects.prefix}.evt.${namespace}.`;
 const load = loadToExecute();
-const gathered = load.isGathered ? '*' : 'none';
 let events = 0;
 let replies = 0;
 
@@ -58,27 +55,22 @@ async function request(messages: readonly Buffer[]): Promise<void> {
 
 function prepareRounds(): Round[] {
   const nextId = commandIds();
-  const map = PartitionMap.fromLayout({ partitions, gathered: parseGatheredNamespaces(gathered) });
-  const partitionOf = owners(map, 'item', namespace);
+  const subject = subjects.leaderCommand(partitionOfNamespace(partitions));
   const rounds: Round[] = [];
   for (let sent = 0; sent < PREPARED_OPERATIONS;) {
     // No round spans the end of the warm-up, so that only whole rounds are counted.
     const requests = Math.min(outstanding, WARM_UP_OPERATIONS - (sent % WARM_UP_OPERATIONS));
-    const lists = new Map<number, object[]>();
+    const bodies: object[] = [];
     let changes = 0;
     for (const end = sent + requests; sent < end; sent += 1) {
       const write = load.writeAt(sent);
-      const partition = partitionOf(tenantOf(write.record));
-      const body = { commandId: nextId(), namespace, ...write.request };
       changes += write.changes;
-      lists.set(partition, [...(lists.get(partition) ?? []), body]);
+      bodies.push({ commandId: nextId(), namespace, ...write.request });
     }
     const messages: Buffer[] = [];
-    for (const [partition, bodies] of lists) {
-      while (bodies.length > 0) {
-        const list = JSON.stringify(bodies.splice(0, DEFAULT_API_LIMITS.listRequestsMax));
-        messages.push(socket.encode(subjects.leaderCommand(partition), INBOX, list));
-      }
+    while (bodies.length > 0) {
+      const list = JSON.stringify(bodies.splice(0, DEFAULT_API_LIMITS.listRequestsMax));
+      messages.push(socket.encode(subject, INBOX, list));
     }
     rounds.push({ requests, changes, messages });
   }
@@ -86,7 +78,7 @@ function prepareRounds(): Round[] {
 }
 
 await loadKeyHashFunction();
-const clock = startMemoryNode(socket, partitions, gathered);
+const clock = startMemoryNode(socket, partitions);
 const applyKind = subjects.admin('_any', 'kind', 'apply');
 // The node needs time to pass only after it has begun to answer its own administrative requests.
 await socket.waitForSubscriber(subjects.admin('n1', 'kind', 'apply'));

@@ -8,8 +8,6 @@ const ITEMS = 10_000;
 const CLUSTERS = 2_000;
 
 export interface Write {
-  /** In a spread namespace, the number of the record determines the partition. */
-  readonly record: number;
   /** The request without its id and namespace. */
   readonly request: { readonly command: string; readonly [field: string]: unknown };
   /** The number of records that the write must change. */
@@ -18,7 +16,6 @@ export interface Write {
 
 export interface Load {
   readonly kinds: readonly Record<string, unknown>[];
-  readonly isGathered: boolean;
   /** The number of writes at the start that create the records. */
   readonly inserts: number;
   /** Must be called with consecutive numbers from 0. */
@@ -31,7 +28,7 @@ function putItem(record: number, sequence: number): Write {
   const { put: command, data: dataOf } = benchRecords.item;
   const value = sequence.toString(36).padStart(16, '0').padEnd(VALUE_BYTES, 'v');
   const data = dataOf(tenantOf(record), `r${record}`, nodeNameOfRecord(record), value);
-  return { record, request: { command, data }, changes: 1 };
+  return { request: { command, data }, changes: 1 };
 }
 
 function putPair(sequence: number): Write {
@@ -40,12 +37,12 @@ function putPair(sequence: number): Write {
     ...putItem(one, sequence).request,
     expect: { exists: true },
   }));
-  return { record, request: { command: 'Transaction', data: { commands } }, changes: 2 };
+  return { request: { command: 'Transaction', data: { commands } }, changes: 2 };
 }
 
 function putCell(record: number): Write {
   const data = { cell: `c${record}`, slots };
-  return { record, request: { command: 'PutCell', data }, changes: 1 };
+  return { request: { command: 'PutCell', data }, changes: 1 };
 }
 
 const cellOfCluster = new Map<number, number>();
@@ -57,26 +54,23 @@ function putCluster(record: number): Write {
   cellOfCluster.set(record, to);
   const data = { name: `r${record}`, cell: `c${to}`, brokers: 3 };
   const request = { command: 'PutCluster', data, brief: true };
-  return { record, request, changes: from === undefined ? 2 : 3 };
+  return { request, changes: from === undefined ? 2 : 3 };
 }
 
-/** The writes of the benchmarks `versus` (`commands@256`), `transactions` (gathered) and `moves`. */
+/** The writes of the benchmarks `versus` (`commands@256`), `transactions` and `moves`. */
 export const LOADS = {
   puts: {
     kinds: [declarations.item],
-    isGathered: false,
     inserts: ITEMS,
     writeAt: (at) => putItem(at < ITEMS ? at : random.below(ITEMS), at),
   },
   transactions: {
     kinds: [declarations.item],
-    isGathered: true,
     inserts: tenants,
     writeAt: (at) => (at < tenants ? putItem(at, at) : putPair(at)),
   },
   moves: {
     kinds: [CELL, CLUSTER],
-    isGathered: true,
     inserts: cells + CLUSTERS,
     writeAt: (at) => (at < cells ? putCell(at) : putCluster(at % CLUSTERS)),
   },

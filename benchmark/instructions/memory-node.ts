@@ -14,11 +14,7 @@ import type { MemoryBrokerSocket } from './memory-broker-socket.js';
  * Starts the server in this process, as a cluster of one node without tables. Its broker is
  * `socket`, its disk is in memory, and its time passes only when the returned clock is advanced.
  */
-export function startMemoryNode(
-  socket: MemoryBrokerSocket,
-  partitions: number,
-  gathered: string,
-): ManualClock {
+export function startMemoryNode(socket: MemoryBrokerSocket, partitions: number): ManualClock {
   const clock = new ManualClock();
   const origin = Date.now() - clock.now();
   Object.assign(systemClock, {
@@ -42,7 +38,6 @@ export function startMemoryNode(
     METAD_NODE: 'n1',
     METAD_MEMBERS: 'n1',
     METAD_PARTITIONS: String(partitions),
-    METAD_GATHERED_NAMESPACES: gathered,
     METAD_SNAPSHOT_ENTRIES: '100000000',
     METAD_DATA_DIR: directory,
     METAD_HTTP_HOST: '127.0.0.1',

@@ -7,7 +7,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { crc32 } from 'node:zlib';
 import { EventBus } from '@nestjs/cqrs';
-import { asLogIndex, asLogTime, asRaftTerm, type PartitionId } from '@metad/foundation';
+import { asLogIndex, asLogTime, asRaftTerm } from '@metad/foundation';
 import { createAppliedKindProjectionClass, LockProjection } from '@metad/kinds/projections';
 import { parseKindDeclaration } from '@metad/kinds/rules';
 import {
@@ -31,10 +31,11 @@ import { AppliedPuts } from './applied-puts.js';
 import { PREPARED_OPERATIONS, reportProgress, WARM_UP_OPERATIONS } from './operation-counts.js';
 import { SerializingDatabase } from './serializing-database.js';
 
-/** The entries that one of three nodes collects in 100 ms, at 15,000 commands per second. */
+/** The entries that a leader collects in 100 ms, at 5,000 commands per second. */
 const BATCH_ENTRIES = 500;
 
 const log = new AppliedPuts(PREPARED_OPERATIONS);
+const { partition } = log;
 // The bus needs its collaborators only for sagas and for the handlers of an application.
 const eventBus = new EventBus(null as never, null as never, null as never);
 new OrderedEventPublisher(eventBus, null as never);
@@ -48,11 +49,8 @@ const definitions = [...BUILT_IN_PROJECTIONS, LockProjection, itemProjection].ma
 function emptyVersionOf(definition: ProjectionDefinition): ProjectionVersion {
   const version = new ProjectionVersion(definition, 1);
   const start = { index: asLogIndex(0), term: asRaftTerm(0), time: asLogTime(0) };
-  for (const partition of log.partitions) {
-    const key = { projection: version.name, version: version.version, partition };
-    const cursor = new ProjectionCursor(key, { ...start, digest: new RowDigest() });
-    version.cursors.set(partition, cursor);
-  }
+  const key = { projection: version.name, version: version.version, partition };
+  version.cursors.set(partition, new ProjectionCursor(key, { ...start, digest: new RowDigest() }));
   return version;
 }
 
@@ -65,11 +63,9 @@ async function project(
   const versions = definitions.map(emptyVersionOf);
   for (let done = 0; done < puts; done += BATCH_ENTRIES) {
     const end = Math.min(done + BATCH_ENTRIES, puts);
-    const limits = { ...defaultProcessorOptions, limit: (one: PartitionId) => log.head(one, end) };
+    const limits = { ...defaultProcessorOptions, limit: () => asLogIndex(end) };
     const batch = new ProjectionBatch(eventBus);
-    for (const partition of log.partitions) {
-      while (await readPartitionIntoBatch(log, partition, versions, batch, limits));
-    }
+    while (await readPartitionIntoBatch(log, partition, versions, batch, limits));
     const sealed = prepareRowBatchForWrite(batch);
     await writeBatch({ database, incarnation: 'bench', isShared: true }, sealed);
     onProgress?.(end);

@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadKeyHashFunction } from '@metad/contract';
+import { eventually } from '../../test/cluster/process/child.js';
+import type { MetadNode } from '../../test/cluster/process/metad-node.js';
 import { connectPeer } from '../peers/clients.js';
 import type { EtcdServers } from '../peers/etcd/servers.js';
 import { startEtcd } from '../peers/etcd/servers.js';
-import { partitionOfRecord } from '../peers/metad/client.js';
+import { partitionOfNamespace } from '../peers/metad/client.js';
 import { startMetad } from '../peers/metad/servers.js';
 import type { MetadServers } from '../peers/metad/servers.js';
 import type { PeerAddress, PeerClient } from '../peers/peer.js';
@@ -14,6 +16,7 @@ import { countSlow, findSlowCalls } from '../load/slow-calls.js';
 import type { VersusOptions } from './versus.js';
 import { ensureFolder } from '../load/system-under-test.js';
 
+const record = 1;
 const everyMs = 10;
 /** The default heartbeat interval of both stores. */
 const heartbeatMs = 100;
@@ -24,8 +27,7 @@ const frozenSeconds = 8;
 
 /**
  * Measures how long writes are unavailable after a leader is killed with SIGKILL. Sends a write
- * every 10 ms to each group that the killed node led, and reports the longest gap between two
- * acknowledgements from the same group. Then freezes the leader half as often, and counts slow calls.
+ * every 10 ms, and reports the longest gap between two acknowledgements. Then freezes the leader half as often, and counts slow calls.
  */
 export async function failover(options: VersusOptions): Promise<FigureReport> {
   const { rounds = killsWanted } = options;
@@ -35,10 +37,9 @@ export async function failover(options: VersusOptions): Promise<FigureReport> {
   const metadSlow = await metadSlowCalls(options, freezes);
   const etcdSlow = await etcdSlowCalls(options, freezes);
   const rows = [
-    { name: 'metad, a partition', unit: 'ms', value: median(metad.flat()) },
-    { name: 'metad, the slowest partition', unit: 'ms', value: median(metad.map(largest)) },
+    { name: 'metad', unit: 'ms', value: median(metad) },
     { name: 'etcd', unit: 'ms', value: median(etcd) },
-    { name: 'metad, the worst of all', unit: 'ms', value: largest(metad.flat()) },
+    { name: 'metad, the worst of all', unit: 'ms', value: largest(metad) },
     { name: 'etcd, the worst of all', unit: 'ms', value: largest(etcd) },
     { name: 'metad, frozen leader', unit: 'calls', value: median(metadSlow) },
     { name: 'etcd, frozen leader', unit: 'calls', value: median(etcdSlow) },
@@ -49,13 +50,13 @@ export async function failover(options: VersusOptions): Promise<FigureReport> {
 
 const largest = (values: readonly number[]): number => Math.max(0, ...values);
 
-async function metadGaps(options: VersusOptions, rounds: number): Promise<number[][]> {
+async function metadGaps(options: VersusOptions, rounds: number): Promise<number[]> {
   const servers = await startMetad({ ...options, directory: ensureFolder(options, 'metad') });
-  const gaps: number[][] = [];
+  const gaps: number[] = [];
   try {
     for (let round = 0; round < rounds; round += 1) {
       gaps.push(await killMetadLeader(servers, options.partitions));
-      console.log(`  metad round ${round + 1}: ${gaps.at(-1)?.join(' ')} ms`);
+      console.log(`  metad round ${round + 1}: ${gaps.at(-1)} ms`);
     }
   } finally {
     await servers.stop();
@@ -63,46 +64,26 @@ async function metadGaps(options: VersusOptions, rounds: number): Promise<number
   return gaps;
 }
 
-/** Kills and restarts the node that leads the most partitions. Returns each partition's gap. */
-export async function killMetadLeader(
-  servers: MetadServers,
-  partitions: number,
-): Promise<number[]> {
-  const { victim, records } = await chooseVictim(servers, partitions);
-  const node = servers.nodes[victim];
-  if (!node) throw new Error('no node leads a partition');
+/** Kills and restarts the leader of the load's namespace. Returns the longest gap between two writes. */
+export async function killMetadLeader(servers: MetadServers, partitions: number): Promise<number> {
+  const node = await findLeader(servers, partitions);
   const client = await connectPeer(servers.address);
   try {
-    const gaps = await gapsDuring(client, records, () => node.signal('SIGKILL'));
+    const gap = await gapDuring(client, () => node.signal('SIGKILL'));
     await node.end('SIGKILL');
     await node.start();
     await sleep(settleMs);
-    return gaps;
+    return gap;
   } finally {
     await client.close();
   }
 }
 
-/** Returns the node that leads the most partitions, and one record in each of those partitions. */
-async function chooseVictim(servers: MetadServers, partitions: number) {
+async function findLeader(servers: MetadServers, partitions: number): Promise<MetadNode> {
   await loadKeyHashFunction();
-  const led = await Promise.all(
-    servers.nodes.map(async ({ name }) => {
-      const described = await servers.admin(name, 'partition', 'describe');
-      const { items } = described as { items: { partition: number; role: string }[] };
-      return items
-        .filter(({ partition, role }) => role === 'leader' && partition > 0)
-        .map(({ partition }) => partition);
-    }),
-  );
-  const most = Math.max(...led.map((list) => list.length));
-  const victim = led.findIndex((list) => list.length === most);
-  const wanted = new Set(led[victim]);
-  const records: number[] = [];
-  for (let record = 0; wanted.size > 0 && record < 1_000; record += 1) {
-    if (wanted.delete(partitionOfRecord(record, partitions))) records.push(record);
-  }
-  return { victim, records };
+  const leaders = await eventually('the leaders', async () => (await servers.leaders?.()) ?? null);
+  const leader = leaders.split(' ')[partitionOfNamespace(partitions) - 1];
+  return servers.nodes.find(({ name }) => leader?.startsWith(`${name}@`)) as MetadNode;
 }
 
 async function etcdGaps(options: VersusOptions, rounds: number): Promise<number[]> {
@@ -112,7 +93,7 @@ async function etcdGaps(options: VersusOptions, rounds: number): Promise<number[
   try {
     for (let round = 0; round < rounds; round += 1) {
       const victim = (await servers.leader()) - 1;
-      gaps.push(...(await gapsDuring(client, [1], () => void servers.kill(victim))));
+      gaps.push(await gapDuring(client, () => void servers.kill(victim)));
       await servers.revive(victim);
       await sleep(settleMs);
       console.log(`  etcd round ${round + 1}: ${gaps.at(-1)} ms`);
@@ -132,9 +113,9 @@ async function metadSlowCalls(options: VersusOptions, rounds: number): Promise<n
   const counts: number[] = [];
   try {
     for (let round = 0; round < rounds; round += 1) {
-      const { victim, records } = await chooseVictim(servers, options.partitions);
+      const { pid } = await findLeader(servers, options.partitions);
       const address = { ...servers.address, client: 'library' } as const;
-      counts.push(await countWhileFrozen(address, records, servers.nodePids()[victim] as number));
+      counts.push(await countWhileFrozen(address, pid));
       console.log(`  metad freeze ${round + 1}: ${counts.at(-1)} slow calls`);
     }
   } finally {
@@ -152,7 +133,7 @@ async function etcdSlowCalls(options: VersusOptions, rounds: number): Promise<nu
       const victim = (await servers.leader()) - 1;
       const endpoints = servers.address.endpoints.filter((_, at) => at !== victim);
       const address = { ...servers.address, endpoints, client: 'library' } as const;
-      counts.push(await countWhileFrozen(address, [1], servers.pids()[victim] as number));
+      counts.push(await countWhileFrozen(address, servers.pids()[victim] as number));
       console.log(`  etcd freeze ${round + 1}: ${counts.at(-1)} slow calls`);
     }
   } finally {
@@ -161,16 +142,11 @@ async function etcdSlowCalls(options: VersusOptions, rounds: number): Promise<nu
   return counts;
 }
 
-/** Counts the slow calls while a process is stopped. Writes and reads of `records` alternate. */
-async function countWhileFrozen(
-  address: PeerAddress,
-  records: readonly number[],
-  pid: number,
-): Promise<number> {
+/** Counts the slow calls while a process is stopped. Writes and reads of one record alternate. */
+async function countWhileFrozen(address: PeerAddress, pid: number): Promise<number> {
   const client = await connectPeer(address);
   const call = (number: number): Promise<boolean> =>
     new Promise((resolve) => {
-      const record = records[(number >> 1) % records.length] as number;
       const done = (error: Error | null): void => resolve(error === null);
       if (number % 2 === 0) client.put(record, `v${number}`, done);
       else client.get(record, done);
@@ -186,22 +162,18 @@ async function countWhileFrozen(
   }
 }
 
-/** Calls `strike` while writing. Returns each record's longest gap between acknowledged writes. */
-async function gapsDuring(
-  client: PeerClient,
-  records: readonly number[],
-  strike: () => void,
-): Promise<number[]> {
-  const writers = records.map((record) => new Writer(client, record));
+/** Calls `strike` while writing. Returns the longest gap between acknowledged writes. */
+async function gapDuring(client: PeerClient, strike: () => void): Promise<number> {
+  const writer = new Writer(client);
   // The pause depends on the time until the next heartbeat, which a fixed delay could bias.
   await sleep(1_000 + Math.random() * heartbeatMs);
-  for (const writer of writers) writer.forgetGaps();
+  writer.forgetGaps();
   strike();
   const until = performance.now() + gapMsMax;
   await sleep(everyMs * 5);
-  while (writers.some((writer) => !writer.resumed) && performance.now() < until) await sleep(50);
+  while (!writer.resumed && performance.now() < until) await sleep(50);
   await sleep(500);
-  return writers.map((writer) => writer.stop());
+  return writer.stop();
 }
 
 /** Writes to one record every 10 ms without waiting for replies. */
@@ -211,7 +183,7 @@ class Writer {
   private longest = 0;
   private since = 0;
 
-  constructor(client: PeerClient, record: number) {
+  constructor(client: PeerClient) {
     let serial = 0;
     this.timer = setInterval(() => {
       serial += 1;

@@ -3,7 +3,8 @@ import { residentBytes } from '../load/processor-use.js';
 import { median } from '../load/rounds.js';
 import { SystemUnderTest } from '../load/system-under-test.js';
 import { resumeExclusively } from '../load/wake.js';
-import { startMetad, type MetadServers } from '../peers/metad/servers.js';
+import { namespace } from '../peers/metad/records.js';
+import { raiseQuota, startMetad, type MetadServers } from '../peers/metad/servers.js';
 import { describeMachine } from '../report/machine.js';
 import type { Figure, FigureReport } from '../report/report.js';
 import { applyOrdinaryLoad, killAndRestart } from './lifecycle/restart.js';
@@ -43,7 +44,9 @@ export async function growth(options: VersusOptions): Promise<FigureReport> {
       await run(side, { operation: 'get', seconds: 2 });
     }
     const [growing, reference] = sides as [SystemUnderTest, SystemUnderTest];
-    const { nodes } = growing.servers as MetadServers;
+    const servers = growing.servers as MetadServers;
+    await raiseQuota(servers, namespace, Math.max(...SIZES));
+    const { nodes } = servers;
     const rows: Figure[] = [];
     for (const records of options.quick ? SIZES.slice(0, 2) : SIZES) {
       const add = (what: string, unit: string, value: number): void => {

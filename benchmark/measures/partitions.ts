@@ -8,6 +8,7 @@ import { buildsToCompare } from './baseline/builds.js';
 import type { VersusOptions } from './versus.js';
 
 const PARTITION_COUNTS = [8, 1_024];
+const spreadWithoutTables = { isSpread: true, projections: false };
 const warmupSeconds = 15;
 const plan = {
   operation: 'put',
@@ -17,7 +18,7 @@ const plan = {
 } as const;
 
 /**
- * Compares the write rates with 1,024 partitions and with 8. The two clusters take short turns, so
+ * Compares a spread namespace's write rates with 1,024 partitions and with 8. The two clusters take short turns, so
  * that the machine's speed affects them alike. They run `release`, or this build if it is empty.
  */
 export async function manyPartitions(
@@ -30,7 +31,7 @@ export async function manyPartitions(
   try {
     for (const [place, partitions] of PARTITION_COUNTS.entries()) {
       const start = (directory: string) =>
-        startMetad({ ...options, projections: false, partitions, directory, place, build });
+        startMetad({ ...options, ...spreadWithoutTables, partitions, directory, place, build });
       const side = await SystemUnderTest.start(
         `${partitions} partitions`,
         options.directory,

@@ -38,9 +38,8 @@ export async function transactions(options: VersusOptions): Promise<FigureReport
   const loads = planLoads(options.partitions);
   const results = new Map<SystemUnderTest, Round[]>();
   try {
-    const gathered: typeof startMetad = (given) =>
-      startMetad({ ...given, isGathered: true, place: 1 });
-    const starts = { metad: startMetad, gathered, etcd: startEtcd };
+    const spread: typeof startMetad = (given) => startMetad({ ...given, isSpread: true, place: 1 });
+    const starts = { gathered: startMetad, spread, etcd: startEtcd };
     for (const [label, start] of Object.entries(starts)) {
       const system = await SystemUnderTest.start<PeerServers>(
         label,
@@ -72,7 +71,7 @@ export async function transactions(options: VersusOptions): Promise<FigureReport
   }
 }
 
-/** The two records of every pair are in different partitions. */
+/** In a spread namespace, the two records of every pair are in different partitions. */
 export function planLoads(partitions: number): Loads {
   const all = Array.from({ length: records }, (_, record) => record);
   const owners = all.map((record) => partitionOfRecord(record, partitions));

@@ -27,6 +27,8 @@ const onOwnNode = `metad on Node ${process.versions.node.split('.')[0]}`;
 const withoutFeed = 'metad, feed off';
 /** Label of the cluster whose kind has `history: false` and whose client asks for brief replies. */
 const minimal = 'metad with tables, minimal';
+/** Label of the cluster whose namespace is spread over the partitions. */
+const spread = 'metad with tables, spread';
 
 interface RunSettings {
   readonly records: number;
@@ -131,6 +133,7 @@ async function startSides(
     const environment = { METAD_EVENT_FEED: 'off' };
     starting.push(metad(withoutFeed, 3, { projections: false, environment }));
     starting.push(metad(minimal, 4, { projections: true, isMinimal: true }));
+    starting.push(metad(spread, 5, { projections: true, isSpread: true }));
   }
   const started = await Promise.allSettled(starting);
   const sides = started.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
@@ -183,5 +186,5 @@ function loadsOf(form: RunSettings): Load[] {
 const canRun =
   ({ name: load, client }: Load) =>
   ({ label, servers: { name } }: SystemUnderTest): boolean =>
-    (![onOwnNode, withoutFeed, minimal].includes(label) || load === 'commands@256') &&
+    (![onOwnNode, withoutFeed, minimal, spread].includes(label) || load === 'commands@256') &&
     (client !== 'library' || libraryPeers.includes(name));

@@ -16,14 +16,14 @@ const CALLERS = [8, 32, 512];
 const quantile = (sorted: readonly number[], fraction: number): number =>
   Math.round(sorted[Math.floor((sorted.length - 1) * fraction)] ?? 0);
 
-/** Measures the lag of the tables, and the latency of linearizable lists, beside transactions. */
+/** Measures the lag of the tables, and the latency of linearizable lists, beside transactions across partitions. */
 export async function wholeReads(options: VersusOptions): Promise<FigureReport> {
   await assertInstalled(['metad']);
   await loadKeyHashFunction();
   const { writes, transactions } = planLoads(options.partitions);
   const seconds = options.quick ? 2 : 8;
   const system = await SystemUnderTest.start('metad', options.directory, (directory) =>
-    startMetad({ ...options, projections: true, directory }),
+    startMetad({ ...options, projections: true, isSpread: true, directory }),
   );
   const { servers } = system;
   const client = await MetadClient.connect({ namespace, servers: servers.natsUrl });

@@ -36,7 +36,7 @@ export class PlacementCluster {
   ): Promise<T> {
     const { binary = await deployedNode(), build = currentBuild, cells = 300 } = options;
     // The load's kind is a built-in one, so that the cluster gets no further table.
-    const settings = { projections: true, isGathered: true, kind: 'resource' } as const;
+    const settings = { projections: true, kind: 'resource' } as const;
     const servers = await startMetad({ ...options, ...settings });
     const connection = { servers: servers.natsUrl, namespace: 'prod', timeoutMs: 60_000 };
     const client = await MetadClient.connect(connection);

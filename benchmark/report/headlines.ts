@@ -54,7 +54,7 @@ export const README_TABLE: Summary = {
     ]),
     readmeRow('transactions', ({ figure, peer }) => [
       'Transactions on two records per second, without tables',
-      `${figure('gathered: rate')} gathered, ${figure('metad: rate')} spread`,
+      `${figure('gathered: rate')} gathered, ${figure('spread: rate')} spread`,
       `${peer('etcd')}: ${figure('etcd: rate')}`,
     ]),
   ],

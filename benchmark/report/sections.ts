@@ -41,7 +41,7 @@ export const SECTIONS: readonly Section[] = [
       'reads one of its records every 20 ms. A call is slow if it fails or takes more than 250 ms. ' +
       "etcd's client connects only to the followers.",
     figures: [
-      ['metad, a partition', 'metad, median', 'ms'],
+      ['metad', 'metad, median', 'ms'],
       ['metad, the worst of all', 'metad, worst', 'ms'],
       ['etcd', 'etcd, median', 'ms'],
       ['etcd, the worst of all', 'etcd, worst', 'ms'],
@@ -90,7 +90,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'sizing',
     title: 'More partitions',
     method:
-      'Two clusters without tables take eight turns of 3 s, with 256 updates outstanding. The ' +
+      'Two clusters with a spread namespace and without tables take eight turns of 3 s, with 256 updates outstanding. The ' +
       'relative throughput is the median of the ratios of the turns.\n\n' +
       'With 1,024 partitions, few of the outstanding updates share a partition. Almost every update ' +
       'therefore takes its own Raft append, log record and apply step.',
@@ -136,8 +136,8 @@ export const SECTIONS: readonly Section[] = [
     title: 'Moves and placements',
     method:
       '100,000 small records use room in 300 cells through a reference. A move gives one of them a ' +
-      'random cell, and a placement creates a record in the one hot cell. metad has tables, a gathered ' +
-      'namespace and 256 outstanding calls of the Node client. PostgreSQL has a synchronous standby, ' +
+      'random cell, and a placement creates a record in the one hot cell. metad has tables ' +
+      'and 256 outstanding calls of the Node client. PostgreSQL has a synchronous standby, ' +
       '32 connections, and a trigger that updates the cells. The results are medians of five rounds of 2 s.',
     figures: [
       ['moves, ratio to PostgreSQL', 'Moves, ratio of metad to PostgreSQL', ''],
@@ -165,7 +165,7 @@ export const SECTIONS: readonly Section[] = [
     argument: 'FOLDER',
     title: 'Choosing a place',
     method:
-      'Each task of [the trace](#the-example-control-plane) goes to the machine with the most free CPUs that also has the memory. metad has tables, a gathered namespace and 256 ' +
+      'Each task of [the trace](#the-example-control-plane) goes to the machine with the most free CPUs that also has the memory. metad has tables and 256 ' +
       'outstanding commands with `choose`. PostgreSQL has a synchronous standby, one prepared statement with `SKIP LOCKED`, a covering index, and the best of ' +
       '4 to 32 connections. The results are medians of five rounds, in which the two take turns.\n\n' +
       'Then 64 callers search in vain among 15,000 machines, while another namespace writes one record at a time.',
@@ -181,7 +181,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'writes',
     title: 'Declared commands',
     method:
-      'metad has tables and a gathered namespace. A declared move has one `require`, and sets a cell and a time. ' +
+      'metad has tables. A declared move has one `require`, and sets a cell and a time. ' +
       'It takes twelve turns of 2 s with a patch of the same fields, with 256 outstanding calls of the Node client.\n\n' +
       'Then 32 callers in one process raise one counter, for five rounds of 2 s. The `update` of the client reads ' +
       "the record and repeats after a conflict. etcd's callers use `@grpc/grpc-js`, and repeat a `Txn` that returns the " +
@@ -209,7 +209,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'writes',
     title: 'Due commands',
     method:
-      "Three nodes with tables have one partition, and gather every namespace. The lateness runs from a record's time to the entry of its command. It is measured 50 times on " +
+      "Three nodes with tables have one partition. The lateness runs from a record's time to the entry of its command. It is measured 50 times on " +
       'the idle cluster, and then continually while another namespace has a million commands that are due at once.',
     figures: [
       ['idle: median lateness', 'Lateness on an idle cluster, median', 'ms'],
@@ -223,7 +223,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'writes',
     title: 'A parent and its children',
     method:
-      'metad has tables and gathered namespaces. With 256 outstanding calls of the Node client, puts of children that ' +
+      'metad has tables. With 256 outstanding calls of the Node client, puts of children that ' +
       'their parent `includes` take five turns of 5 s with puts of other children. Then a quiet namespace sends 500 puts ' +
       'a second, while another sends 2,000 steps a second in transactions of 1,000 or of 128 steps. Ratios are medians of the turns.',
     figures: [
@@ -250,14 +250,14 @@ export const SECTIONS: readonly Section[] = [
       '- **Hot key:** 16 transactions are outstanding, and all of them share one key.',
     figures: [
       ['gathered: ratio to etcd', 'Distinct keys, ratio of gathered to etcd', ''],
-      ['metad: ratio to etcd', 'Distinct keys, ratio of spread to etcd', ''],
+      ['spread: ratio to etcd', 'Distinct keys, ratio of spread to etcd', ''],
       ['gathered: ratio to etcd on a hot key', 'Hot key, ratio of gathered to etcd', ''],
-      ['metad: ratio to etcd on a hot key', 'Hot key, ratio of spread to etcd', ''],
+      ['spread: ratio to etcd on a hot key', 'Hot key, ratio of spread to etcd', ''],
     ],
     grid: {
       subjects: [
         ['gathered', 'Gathered'],
-        ['metad', 'Spread'],
+        ['spread', 'Spread'],
         ['etcd', 'etcd'],
       ],
       figures: [
@@ -275,7 +275,7 @@ export const SECTIONS: readonly Section[] = [
     argument: 'FOLDER',
     title: 'The example control plane',
     method:
-      'Two instances of the [example](../examples/control-plane/README.md) run on three nodes with tables, in a gathered namespace. The folder holds ' +
+      'Two instances of the [example](../examples/control-plane/README.md) run on three nodes with tables. The folder holds ' +
       "`openb_nodes.csv` and `openb_pods.csv` of Alibaba's `cluster-trace-gpu-v2023` (Weng et al., " +
       '"Beware of Fragmentation", USENIX ATC 2023): 1,523 machines and 8,152 tasks, which are spread ' +
       'over 100 tenants. Without a folder, the trace is generated.\n\n' +
@@ -301,7 +301,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'reads',
     title: 'The tenants of a cell',
     method:
-      "Each query reads 50 of 100,000 of the README's placements, which lie in 1,000 cells of a gathered namespace. The nodes answer from memory. " +
+      "Each query reads 50 of 100,000 of the README's placements, which lie in 1,000 cells. The nodes answer from memory. " +
       'The `SELECT` is a prepared statement on the view, sent with `pg`. The figures are medians of five rounds, in which the three forms take turns.',
     grid: {
       subjects: [
@@ -355,7 +355,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'reads',
     title: 'Interfaces',
     method:
-      "Two clusters with tables hold 1,000 and 990,000 of the README's placements in a gathered namespace, with 100 in " +
+      "Two clusters with tables hold 1,000 and 990,000 of the README's placements, with 100 in " +
       'each cell, so the larger has a million records. A list reads 50 tenants of a cell, a write moves a tenant, and a transaction moves two. Each interface ' +
       'has its own process with the default options, keeps 64 calls outstanding, and checks every reply. Requests over ' +
       'HTTP go to the three nodes in turn, without TLS or a token. The interfaces and clusters take turns in five rounds of 0.4 s. ' +
@@ -399,11 +399,12 @@ export const SECTIONS: readonly Section[] = [
     group: 'writes',
     title: 'Locks and shards',
     method:
-      'metad runs without tables and is driven by `@metad/client`. The minimal client calls the ' +
+      "This compares metad's full client, `@metad/client`, with a minimal client of etcd, which costs less CPU time. " +
+      'metad runs without tables. The minimal client calls the ' +
       "lock service on etcd's leader with one lease per client, so that an uncontended lock and " +
       'its release are one request each in both stores. Rates are medians of three rounds of ' +
       '1.5 s, after a warm-up of 10 s for metad and 1 s for etcd.\n\n' +
-      '- **Uncontended:** one client locks and releases 64 names concurrently.\n' +
+      '- **Uncontended:** one client locks and releases 64 names, with 64 requests outstanding.\n' +
       '- **Contended:** clients with separate connections lock and release one name in a loop. ' +
       'Only acquisitions that change the holder count. etcd serves its waiters in order, but ' +
       'catches up a new watch only every 100 ms, which limits each client to about ten locks per ' +
@@ -499,7 +500,7 @@ export const SECTIONS: readonly Section[] = [
     group: 'reads',
     title: 'Whole reads',
     method:
-      'Three nodes with shared tables run transactions over two partitions, for 8 seconds per figure. ' +
+      'Three nodes with shared tables run transactions over two partitions of a spread namespace, for 8 seconds per figure. ' +
       'The lag is the age of the oldest entry that the tables lack. The lists are linearizable, have ' +
       '50 rows, and are sent one at a time in a separate run.',
     figures: [],
@@ -698,8 +699,8 @@ export const SECTIONS: readonly Section[] = [
     group: 'sizing',
     title: 'A quiet customer beside the others',
     method:
-      'One instance runs an isolated read model over `_all`, whose handler takes 2 ms for each event. Three nodes ' +
-      'without tables gather every namespace. A quiet customer writes one record at a time, and each wait lasts from the ' +
+      'One instance runs an isolated read model over `_all`, whose handler takes 2 ms for each event. The three nodes ' +
+      'have no tables. A quiet customer writes one record at a time, and each wait lasts from the ' +
       'reply until `waitFor` returns. The flood is 15,000 commands of a customer in another partition, with 256 outstanding. ' +
       'The handler throws for the 20 parked customers, each of which writes five times a second.',
     grid: {

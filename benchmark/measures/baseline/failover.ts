@@ -1,4 +1,3 @@
-import { median } from '../../load/rounds.js';
 import { killMetadLeader } from '../failover.js';
 import type { VersusOptions } from '../versus.js';
 import type { Builds } from './builds.js';
@@ -12,7 +11,7 @@ export function compareFailovers(builds: Builds, options: VersusOptions): Promis
       quantity: 'pause',
       unit: 'ms',
       rounds: options.rounds ?? (options.quick ? 2 : 20),
-      measure: async ({ servers }) => median(await killMetadLeader(servers, options.partitions)),
+      measure: ({ servers }) => killMetadLeader(servers, options.partitions),
     }),
   ]);
 }

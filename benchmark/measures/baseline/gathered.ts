@@ -31,8 +31,7 @@ export async function compareTransactions(
 ): Promise<string[]> {
   await loadKeyHashFunction();
   const { writes, transactions, hotKey } = planLoads(options.partitions);
-  const cluster = { ...options, projections: false, isGathered: true };
-  return ClusterPair.use(builds, cluster, async (pair) => {
+  return ClusterPair.use(builds, { ...options, projections: false }, async (pair) => {
     await Promise.all(pair.sides.map((side) => side.fill(writes.records)));
     const compare = (name: string, plan: typeof writes): Promise<string> =>
       pair.compare({
@@ -57,7 +56,7 @@ export async function compareTransactions(
  */
 export function compareMoves(builds: Builds, options: VersusOptions): Promise<string[]> {
   const names = Array.from({ length: options.quick ? 1_000 : 10_000 }, (_, at) => `r${at}`);
-  return ClusterPair.use(builds, { ...options, isGathered: true }, async (pair) => {
+  return ClusterPair.use(builds, options, async (pair) => {
     const movers = new Map<Side, Mover>();
     const compare = (name: string, way: 'put' | 'command' | 'putZoned'): Promise<string> =>
       pair.compare({

@@ -13,7 +13,7 @@ const steady = { kind: 'open', perSecond: 1_000, outstandingMax: 1_000 } as cons
 
 /**
  * Compares writes and transactions with tables. A rate includes the time that the tables need to
- * catch up. Transactions come last, because one node writes all partitions for a while after them.
+ * catch up.
  */
 export async function compareTables(builds: Builds, options: VersusOptions): Promise<string[]> {
   await loadKeyHashFunction();

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { SystemUnderTest } from '../../load/system-under-test.js';
-import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
+import { namespace } from '../../peers/metad/records.js';
+import { raiseQuota, startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
@@ -28,17 +29,15 @@ const programOf = (name: string): string =>
  */
 export async function backup(options: VersusOptions): Promise<FigureReport> {
   const records = options.quick ? recordsWantedQuick : recordsWanted;
-  let metad: MetadServers | null = null;
-  const side = await SystemUnderTest.start('metad', options.directory, async (directory) => {
-    metad = await startMetad({ ...options, projections: false, directory });
-    return metad;
-  });
-  const servers = metad as MetadServers | null;
-  if (servers === null) throw new Error('the metad cluster did not start');
+  const side = await SystemUnderTest.start('metad', options.directory, (directory) =>
+    startMetad({ ...options, projections: false, directory }),
+  );
+  const { servers } = side;
   const plan = { arrival, records, valueBytes: 256, warmupSeconds: 0 } as const;
   const rate = async (): Promise<number> =>
     (await side.run({ ...plan, operation: 'put', seconds: turnSeconds })).perSecond;
   try {
+    await raiseQuota(servers, namespace, records);
     await side.run({ ...plan, operation: 'insert', seconds: 0 });
     const place = join(options.directory, 'backup');
     const without = [await rate(), await rate()];

@@ -11,7 +11,7 @@ import { eventually } from '../../../test/cluster/process/child.js';
 import type { MetadNode } from '../../../test/cluster/process/metad-node.js';
 import { currentBuild } from '../../../test/cluster/process/release-builds.js';
 import { sumOfTerms, timeKindChange } from '../../control-plane/filled-kinds.js';
-import { startMetad, type MetadServers } from '../../peers/metad/servers.js';
+import { raiseQuota, startMetad, type MetadServers } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { Figure, FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
@@ -45,7 +45,6 @@ export async function pauses(options: VersusOptions): Promise<FigureReport> {
   const servers = await startMetad({
     ...options,
     projections: true,
-    isGathered: true,
     environment: { METAD_FIELD_KEYS_FILE: keyFile, PAUSES_FILE: pausesFile },
     nodeFlags: ['--import', new URL('pause-recorder.js', import.meta.url).href],
   });
@@ -53,10 +52,7 @@ export async function pauses(options: VersusOptions): Promise<FigureReport> {
   const metad = await MetadClient.connect(connection);
   const rows: Figure[] = [];
   try {
-    await metad.admin('quota.set', {
-      namespace,
-      quota: { records: 2 * records, recordBytes: 1_024 * records },
-    });
+    await raiseQuota(servers, namespace, records);
     const operations = await prepare(servers, metad, records, options.directory);
     for (const [name, operation] of Object.entries(operations)) {
       const figures = await measure(servers, operation, pausesFile);

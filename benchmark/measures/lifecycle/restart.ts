@@ -1,7 +1,8 @@
 import type { MetadNode } from '../../../test/cluster/process/metad-node.js';
 import { totalCpuSeconds } from '../../load/processor-use.js';
 import { SystemUnderTest } from '../../load/system-under-test.js';
-import { startMetad } from '../../peers/metad/servers.js';
+import { namespace } from '../../peers/metad/records.js';
+import { raiseQuota, startMetad } from '../../peers/metad/servers.js';
 import { describeMachine } from '../../report/machine.js';
 import type { Figure, FigureReport } from '../../report/report.js';
 import type { VersusOptions } from '../versus.js';
@@ -42,6 +43,7 @@ export async function restart(options: VersusOptions): Promise<FigureReport> {
     startMetad({ ...options, projections: false, directory }),
   );
   try {
+    await raiseQuota(side.servers, namespace, records);
     await side.fill(records, 1_000);
     await applyOrdinaryLoad(side, records);
     const costs: RestartCost[] = [];

@@ -30,7 +30,7 @@ export async function connectMetad(address: PeerAddress): Promise<PeerClient> {
   const requester = await InboxRequester.connect(address.endpoints);
   const { partitions = 8, kind = 'item', namespace: own = namespace } = address.settings ?? {};
   const written = benchRecords[kind as BenchKind];
-  const gathered = parseGatheredNamespaces(String(address.settings?.['gathered'] ?? 'none'));
+  const gathered = parseGatheredNamespaces(String(address.settings?.['gathered'] ?? '*'));
   const map = PartitionMap.fromLayout({ partitions: Number(partitions), gathered });
   const isGathered = map.isGathered(String(own));
   const partitionOf = owners(map, kind as BenchKind, String(own));
@@ -149,21 +149,18 @@ function leadersOf(
   };
 }
 
-/** Returns the partition of a record. Requires `loadKeyHashFunction()`, which `connectMetad` calls. */
-export function partitionOfRecord(
-  record: number,
-  partitions: number,
-  kind: BenchKind = 'item',
-): number {
-  return owners(PartitionMap.withEqualRanges(partitions), kind, namespace)(tenantOf(record));
+/** Returns a record's partition if the load's namespace is spread. Requires `loadKeyHashFunction()`. */
+export const partitionOfRecord = (record: number, partitions: number): number =>
+  owners(PartitionMap.withEqualRanges(partitions), 'item', namespace)(tenantOf(record));
+
+/** Returns the partition of the load's namespace if it is gathered. Requires `loadKeyHashFunction()`. */
+export function partitionOfNamespace(partitions: number): number {
+  const map = PartitionMap.fromLayout({ partitions, gathered: parseGatheredNamespaces('*') });
+  return owners(map, 'item', namespace)(tenantOf(0));
 }
 
 /** Returns a function that maps a tenant to the partition that stores its records. */
-export function owners(
-  map: PartitionMap,
-  kind: BenchKind,
-  namespace: string,
-): (tenant: string) => number {
+function owners(map: PartitionMap, kind: BenchKind, namespace: string): (tenant: string) => number {
   const { place } = benchRecords[kind] as BenchRecord;
   return (tenant) => map.partitionOf(place(tenant, namespace), true, namespace);
 }

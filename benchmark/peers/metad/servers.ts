@@ -23,8 +23,8 @@ const pidsOf = (nodes: readonly MetadNode[]): number[] => nodes.map((node) => no
 
 export interface MetadOptions extends PeerOptions {
   readonly partitions: number;
-  /** If true, all namespaces are gathered. */
-  readonly isGathered?: boolean;
+  /** If true, all namespaces are spread. By default they are gathered, as in a new cluster. */
+  readonly isSpread?: boolean;
   /** If true, all nodes write projections to one PostgreSQL server. */
   readonly projections: boolean;
   /** If true, the broker has JetStream. */
@@ -55,17 +55,14 @@ export interface MetadServers extends PeerServers {
   readonly schema: string;
   readonly nodePids: () => readonly number[];
   /** Sends an admin request to a node and returns the parsed reply. */
-  admin(
+  readonly admin: (
     node: string,
     noun: string,
     verb: string,
     body?: object,
     timeoutMs?: number,
-  ): Promise<unknown>;
+  ) => Promise<unknown>;
 }
-
-/** The two layouts, by their names in the results. */
-export const LAYOUTS = { spread: { isGathered: false }, gathered: { isGathered: true } };
 
 export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const { directory, partitions, kind = 'item', binary = await deployedNode() } = options;
@@ -75,7 +72,7 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
   const { jetstream = false } = options;
   const broker = await NatsServer.start({ name: 'nats', directory, clientPort, jetstream });
   const database = options.projections ? await startDatabase(directory, shift) : null;
-  const gathered = options.isGathered === true ? '*' : 'none';
+  const gathered = options.isSpread === true ? 'none' : '*';
   const environment = {
     METAD_TABLES: 'shared',
     DATABASE_SCHEMA: schema,
@@ -155,6 +152,17 @@ export async function startMetad(options: MetadOptions): Promise<MetadServers> {
     },
   };
   return servers;
+}
+
+/** Lets a namespace hold `records` records, also while they change. The default quota ends at a million small ones. */
+export async function raiseQuota(
+  { admin }: MetadServers,
+  namespace: string,
+  records: number,
+): Promise<void> {
+  const quota = { records: 2 * records, recordBytes: 1_024 * records };
+  const reply = (await admin('_any', 'quota', 'set', { namespace, quota })) as { error?: unknown };
+  if (reply.error !== undefined) throw new Error(JSON.stringify(reply.error));
 }
 
 function startDatabase(directory: string, shift: number): Promise<PostgresServer> {
