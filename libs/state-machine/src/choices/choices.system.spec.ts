@@ -60,11 +60,14 @@ describe('a choice', () => {
       parent: { kind: 'cell', by: ['cell'] },
     };
     const { log, add, putCells } = open(cell, placement, rack);
-    expect(add()).toBe('no cell fits as cell: there is no candidate');
+    expect(add()).toBe('no cell fits: there is no candidate');
     putCells(4, (at) => [{ slots: 9 }, {}, { region: 'us' }, { slots: 0 }][at]);
     log.send('PutRack', { cell: 'c0', rack: 'a' });
     log.send('DeleteCell', { cell: 'c0' });
-    expect([add(), add()]).toEqual(['c1', 'no cell fits as cell: of 3, 2 lack free, 1 fail near']);
+    expect([add(), add()]).toEqual([
+      'c1',
+      'no cell fits: of 3 candidates, 2 lack room in free, and 1 fails the condition near',
+    ]);
   });
 
   it('orders integer keys by their value', () => {
@@ -137,7 +140,7 @@ describe('a choice', () => {
       written: { ...cell, fields: { ...fields, region: { type: 'text', optional: true } } },
     });
     log.kinds({ type: 'ApplyKind', written: placement });
-    expect(add()).toMatch('1 fail near');
+    expect(add()).toMatch('1 fails the condition near');
     log.kinds({ type: 'ApplyKind', written: cell });
     log.settleKinds();
     expect(add()).toBe('c0');

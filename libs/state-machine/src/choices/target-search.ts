@@ -140,18 +140,26 @@ export class TargetSearch {
     }
     const { lack, fail } = this.countMisfits();
     const [targets, held] = [places.size, this.held.length];
+    const count = (number: number, one: string, many: string): string =>
+      `${number} ${number === 1 ? one : many}`;
     const reasons = [
-      ...(held > 0 ? [`${held} held already`] : []),
-      ...Object.entries(lack).map(([remainder, count]) => `${count} lack ${remainder}`),
-      ...Object.entries(fail).map(([condition, count]) => `${count} fail ${condition}`),
+      ...(held > 0 ? [`the record already names ${held}`] : []),
+      ...Object.entries(lack).map(([field, n]) => `${count(n, 'lacks', 'lack')} room in ${field}`),
+      ...Object.entries(fail).map(
+        ([rule, n]) => `${count(n, 'fails', 'fail')} the condition ${rule}`,
+      ),
     ];
+    const role = name === reference.kind ? '' : ` as ${name}`;
     const after = earlier.length > 0 ? ` after the choice of ${earlier.join(' and ')}` : '';
-    const counts = targets > 0 ? `of ${targets}, ${reasons.join(', ')}` : 'there is no candidate';
+    const counts =
+      targets > 0
+        ? `of ${count(targets, 'candidate', 'candidates')}, ${reasons.join(', and ')}`
+        : 'there is no candidate';
     const details = { reference: name, fields: reference.by, targets, held, lack, fail };
     return rejection(
       'RULE_VIOLATED',
       'no-target',
-      `no ${reference.kind} fits as ${name}${after}: ${counts}`,
+      `no ${reference.kind} fits${role}${after}: ${counts}`,
       details,
     );
   }
