@@ -3,6 +3,7 @@ import { DiscoveryModule } from '@nestjs/core';
 import { CommandModule } from '../command/command.module.js';
 import { DueModule } from '../due/due.module.js';
 import { CommonModule } from '../common/common.module.js';
+import { ConsensusLifecycleModule } from '../consensus/lifecycle/consensus-lifecycle.module.js';
 import { ConsensusModule } from '../consensus/consensus.module.js';
 import { EntriesModule } from '../consensus/entries/entries.module.js';
 import { FeatureLevelModule } from '../consensus/feature-level/feature-level.module.js';
@@ -81,6 +82,7 @@ import { TransactionOperations } from './transaction.operations.js';
     ClusterStateModule,
     CommandModule,
     CommonModule,
+    ConsensusLifecycleModule,
     ConsensusModule,
     DiscoveryModule,
     DueModule,

@@ -12,6 +12,7 @@ import { PartitionMap, SYSTEM_PARTITION } from '@metad/contract';
 import { replayLog, type Entry, type StoredSnapshot } from '@metad/raft';
 import { ConsensusService } from '../../consensus/consensus.service.js';
 import { createLogEntryHeaderFields } from '../../consensus/entry-stamp.js';
+import { ConsensusLifecycle } from '../../consensus/lifecycle/consensus-lifecycle.js';
 import { LeaseExpiryProposer } from '../../consensus/proposers/lease-expiry-proposer.js';
 import { RaftNodeResources } from '../../consensus/raft/raft-node-resources.js';
 import {
@@ -82,6 +83,7 @@ export class BackupOperations {
   constructor(
     private readonly raft: RaftNodeResources,
     private readonly consensus: ConsensusService,
+    private readonly lifecycle: ConsensusLifecycle,
     private readonly directory: PartitionDirectory,
     private readonly machines: PartitionStateMachines,
     private readonly leases: LeaseExpiryProposer,
@@ -228,6 +230,7 @@ export class BackupOperations {
    * without a quorum cannot learn which entries were committed.
    */
   private async replayUnconfirmedEntries(): Promise<ClusterState> {
+    await this.lifecycle.openForRecovery();
     const machine = this.machines.system.copy();
     await replayLog(machine, { read: (from) => this.readStoredSystemEntries(from) });
     return machine.state() ?? this.directory.cluster();

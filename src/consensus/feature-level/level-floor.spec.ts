@@ -128,6 +128,16 @@ describe('before Raft starts', () => {
     expect((await startWaiting({ n2: previous(10) }, 11)).wait.isOver).toBe(true);
   });
 
+  it.each([
+    ['a missing majority', {}, true],
+    ['an earlier release', { n2: previous(10) }, false],
+  ])('decides whether a recovery ends the wait for %s', async (_, reports, goesOn) => {
+    const { floor, wait, runRound } = await startWaiting(reports, 10);
+    expect(floor.stopWaitingForMajority()).toBe(goesOn);
+    await runRound();
+    expect(wait.isOver).toBe(goesOn);
+  });
+
   it('ends the wait when the node stops', async () => {
     const { floor, wait, runRound } = await startWaiting({ n2: earlier(5, 5) });
     await floor.stop();

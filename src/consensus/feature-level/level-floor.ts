@@ -33,6 +33,8 @@ type Reports = ReadonlyMap<string, NodeVersionReport | null>;
 export class LevelFloor implements BackgroundTask {
   private readonly rounds: PeriodicTask;
   private isStopped = false;
+  private lacksOnlyMajority = false;
+  private isRecovering = false;
 
   constructor(
     private readonly consensus: ConsensusService,
@@ -70,14 +72,24 @@ export class LevelFloor implements BackgroundTask {
     const stored = await readStoredState();
     if (stored !== null && stored.featureLevel >= LOWEST_SERVED_LEVEL) return;
     while (!this.isStopped && !isRaised(reports)) {
-      const reason =
-        findEarlierReleases(reports) ?? (stored && findMissingMajority(reports, stored));
-      if (!reason) break;
+      const earlier = findEarlierReleases(reports);
+      this.lacksOnlyMajority = earlier === undefined;
+      const reason = earlier ?? (stored && findMissingMajority(reports, stored));
+      if (!reason || (this.lacksOnlyMajority && this.isRecovering)) break;
       this.reportWaiting(reason);
       await delay(this.clock, roundMs);
       reports = await this.describeOthers();
     }
     this.reportWaiting(undefined);
+  }
+
+  /**
+   * Ends the wait for a majority, which a recovery shows to be lost. Returns false if the node has not
+   * waited, or waits for members that do run an earlier release.
+   */
+  stopWaitingForMajority(): boolean {
+    this.isRecovering ||= this.lacksOnlyMajority;
+    return this.lacksOnlyMajority;
   }
 
   private async round(): Promise<void> {

@@ -37,6 +37,7 @@ const catchUpsMax = 64;
 export class ConsensusLifecycle {
   /** Resolves when the latest member list has been saved to disk. */
   private saving: Promise<void> = Promise.resolve();
+  private hasOpenedReplicas = false;
   private isStopped = false;
 
   constructor(
@@ -112,6 +113,7 @@ export class ConsensusLifecycle {
       });
     });
     await replicas.open(SYSTEM_PARTITION, began ?? list);
+    this.hasOpenedReplicas = true;
     // Save the member list to disk only after the system partition's log has been created. A new
     // node that restarts earlier then finds no list, and repeats the join handshake as it must.
     if (raft.disk.members === null) await raft.disk.remember(list);
@@ -122,6 +124,12 @@ export class ConsensusLifecycle {
     this.backgroundTasks.start();
     // A rebuild that resumes at startup creates its `_as_of` function from the history known then.
     await this.fieldHistoryTracer.trace();
+  }
+
+  /** Opens the replicas of a node that has kept them closed only because a majority is missing. */
+  async openForRecovery(): Promise<void> {
+    if (this.levelFloor.stopWaitingForMajority())
+      await this.pollUntil(() => this.hasOpenedReplicas);
   }
 
   /**

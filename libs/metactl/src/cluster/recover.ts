@@ -42,12 +42,17 @@ const node = stringFlag(
   'running node to contact; a node that is not ready responds only when addressed by name',
 );
 
-/** Collects the replica status from every reachable node. */
+/**
+ * Collects the replica status from every reachable node. A node whose data is below the lowest served
+ * feature level opens its replicas only when `describeCluster` has asked it.
+ */
 async function survey(
   session: MetactlSession,
   by?: string,
 ): Promise<readonly SurvivingReplicaStatus[]> {
-  const answers = await session.among(await session.nodes(by), 'partition', 'describe');
+  const nodes = await session.nodes(by);
+  await Promise.allSettled(nodes.map((one) => describeCluster(session, one)));
+  const answers = await session.among(nodes, 'partition', 'describe');
   const reports = nodeRepliesToTableRows(answers.filter(({ error }) => error === null));
   return reports as unknown as readonly SurvivingReplicaStatus[];
 }
@@ -89,9 +94,10 @@ const COLUMNS = [
 /** Lists the surviving replicas and shows which partitions have lost their majority. */
 export const inspectSurvivors = subcommandWithRequestTimeout({ node }, async (session, values) => {
   const { printer } = session;
+  const partitions = await listPartitions(session, values.node);
   const reports = await survey(session, values.node);
   const { lost, silent } = findUnresponsiveVoters(reports);
-  const missing = partitionsWithoutReplica(reports, await listPartitions(session, values.node));
+  const missing = partitionsWithoutReplica(reports, partitions);
   const rows = [...reports]
     .sort((a, b) => a.partition - b.partition || (a.node < b.node ? -1 : 1))
     .map((one) => ({ ...one, majority: lost.includes(one.partition) ? 'lost' : 'there' }));

@@ -3,7 +3,11 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { eventually } from '../../../fixtures/eventually.js';
-import { currentBuild, raisedReleasesWith } from '../../../fixtures/releases.js';
+import {
+  currentBuild,
+  newestRaisedRelease,
+  raisedReleasesWith,
+} from '../../../fixtures/releases.js';
 import { members } from '../cluster.js';
 import { describeRaise } from './released-cluster.js';
 
@@ -67,5 +71,22 @@ describeRaise(raisedReleasesWith(1), (old) => {
     await restore(currentBuild, 'rescue');
     await cluster.start(currentBuild);
     await old.expectSound();
+  });
+});
+
+describeRaise([newestRaisedRelease], (old) => {
+  it('is recovered from the longer log of two survivors, whichever is asked', async () => {
+    const names = [...members, 'n4', 'n5'];
+    const cluster = await old.found(names);
+    const { nodes } = cluster;
+    await nodes.settled();
+    await nodes.kill('n1');
+    await old.write(old.build);
+    await nodes.kill(...names.slice(1));
+    await Promise.all(['n1', 'n2'].map((name) => nodes.launch(name).says(/not yet running on/)));
+    const replicas = await cluster.metactl<any[]>(currentBuild, 'recover inspect --node n1');
+    expect(new Set(replicas.map(({ node }) => node))).toEqual(new Set(['n1', 'n2']));
+    const plan = await cluster.metactl<any>(currentBuild, 'recover plan --dead n3,n4,n5 --node n1');
+    expect(plan.partitions.map(({ node }) => node)).toContain('n2');
   });
 });
