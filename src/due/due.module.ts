@@ -7,6 +7,7 @@ import { KindsModule } from '../consensus/kinds/kinds.module.js';
 import { ClusterStateModule } from '../consensus/state/cluster-state.module.js';
 import { MetricsRegistry } from '../telemetry/metrics-registry.js';
 import { NatsModule } from '../transport/nats/nats.module.js';
+import { dueMetrics } from './due-metrics.js';
 import { DueRunner } from './due-runner.js';
 
 /** Sends the declared commands that have `at` when their times have come. */
@@ -25,21 +26,6 @@ import { DueRunner } from './due-runner.js';
 })
 export class DueModule {
   constructor(metrics: MetricsRegistry, runner: DueRunner) {
-    metrics.expose({
-      'metad_due_records{state}': [
-        'Records in the partitions led by this node whose due command is `waiting` for its turn, or is `failing`.',
-        () =>
-          (['waiting', 'failing'] as const).map(
-            (state) => [state, runner.report()[state]] as const,
-          ),
-      ],
-      metad_due_paused: [
-        "Whether this node holds back due commands, because they are paused or it does not know the cluster's time: 1 or 0.",
-        () => {
-          const { pause, isTimeUnknown } = runner.report();
-          return Number(pause !== null || isTimeUnknown);
-        },
-      ],
-    });
+    metrics.expose(dueMetrics(() => runner.report()));
   }
 }

@@ -16,6 +16,7 @@ import {
 import { historyMetrics } from '../../src/consensus/log/history-metrics.js';
 import { TransactionMetrics } from '../../src/consensus/transactions/transaction-metrics.js';
 import { waitMetrics } from '../../src/dashboard/node/wait-monitor.js';
+import { dueMetrics } from '../../src/due/due-metrics.js';
 import { replayMetrics } from '../../src/events/replay-metrics.js';
 import { NamespaceLimiters } from '../../src/limits/namespace-limiters.js';
 import { NodeLoad } from '../../src/limits/node-load.js';
@@ -82,6 +83,7 @@ export function exportedMetrics(): ExportedMetric[] {
   metrics.expose(readModelMetrics(unread));
   metrics.expose(bucketMetrics(unread));
   metrics.expose(waitMetrics(unread));
+  metrics.expose(dueMetrics(unread));
   metrics.expose(replayMetrics(new Map()));
   metrics.expose(projectionMetrics(unread));
   metrics.expose(eventDeliveryMetrics(part));
