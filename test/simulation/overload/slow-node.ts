@@ -162,7 +162,7 @@ export class SlowNode {
       answer(request, () => queries.answer(request.names, request.read().body));
     this.serve(subjects.queries, (request) => queue.run(request, query));
     this.serve(subjects.watches, (request) =>
-      answer(request, () => watches.take(request.names, request.read().body)),
+      answer(request, () => watches.answer(request.names, request.read().body)),
     );
     const { incarnation, map } = partitions;
     this.broker.answer(subjects.admin('_any', 'cluster', 'map'), () => ({
