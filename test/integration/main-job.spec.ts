@@ -225,11 +225,15 @@ describe('three nodes, a broker and a database', () => {
       await cluster.request('cmd.prod.RegisterInstance', { commandId: randomUUID(), data: beat });
       const asked = { params: { service: 'beat' }, consistency: 'linearizable' };
       const { items } = await cluster.request('query.prod.ListInstances', asked);
-      return (items as { expiresAt: string }[])[0]?.expiresAt ?? '';
+      return items[0];
     };
-    const first = await listed();
-    expect(Date.parse(first)).toBeGreaterThan(0);
-    await eventually('a later end in the table', async () => (await listed()) > first);
+    let first;
+    await eventually('a later end of the same registration', async () => {
+      const item = await listed();
+      // On a busy machine, the record can expire between two requests.
+      if (item?.version !== first?.version) first = item;
+      return item !== undefined && Date.parse(item.expiresAt) > Date.parse(first.expiresAt);
+    });
   });
 
   it('page through a list without missing or repeating a row', async () => {
