@@ -109,10 +109,8 @@ export function encodeSubjectToken(text: string): string {
 }
 
 /** Converts the `/`-separated parts of a record id to subject tokens. Most ids need no escaping. */
-function tokensOf(id: string): string {
-  if (/[^\w/-]/.test(id)) return id.split('/').map(encodeSubjectToken).join('.');
-  return id.includes('/') ? id.replaceAll('/', '.') : id;
-}
+const tokensOf = (id: string): string =>
+  /[^\w/-]/.test(id) ? id.split('/').map(encodeSubjectToken).join('.') : id.replace(/\//g, '.');
 
 /**
  * Decodes a percent-encoded subject token. A token that cannot be decoded is returned unchanged.

@@ -156,10 +156,7 @@ function minuteText(minute: number): string {
   if (minutes[slot] === minute) return minuteTexts[slot] as string;
   const days = Math.floor(minute / MINUTES_A_DAY);
   const clock = minute - days * MINUTES_A_DAY;
-  // V8 keeps a template as a tree of its parts, which every message with this time would traverse again.
-  const text = [dateText(days), 'T', two(Math.floor(clock / 60)), ':', two(clock % 60), ':'].join(
-    '',
-  );
+  const text = `${dateText(days)}T${two(Math.floor(clock / 60))}:${two(clock % 60)}:`;
   minutes[slot] = minute;
   minuteTexts[slot] = text;
   return text;
