@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { DEFAULT_API_LIMITS, MetadError } from '@metad/contract';
 import type { Msg } from '@nats-io/transport-node';
 import { EndpointStatistics } from './endpoint-statistics.js';
@@ -15,6 +15,8 @@ interface Sent {
   readonly body: unknown;
   readonly status: number | null;
 }
+
+afterEach(() => void jest.restoreAllMocks());
 
 /** Sends one message to an endpoint with this handler; `sent` gets what it publishes. */
 function send(text: string, handle: Handler) {
@@ -94,6 +96,7 @@ describe('a message with a list of requests', () => {
   });
 
   it('may be empty, and the reply then gives the age of the subscription', () => {
+    jest.spyOn(performance, 'now').mockReturnValue(8_000);
     const { sent, statistics } = send('[]', () => {
       throw new Error('was taken');
     });
